@@ -1,7 +1,7 @@
 import { deflateSync } from 'node:zlib'
 import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import type { JmsValue } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
+import type { JmsValue } from '#ternmq/modules/amqp/model/jms-message/jms-value.ts'
 import {
   CONNECTION_INFO,
   CONSUMER_INFO,

@@ -2,7 +2,7 @@ import { type ErrorKind, errorKinds } from '#ternmq/base/errors.ts'
 import { responseCodeName } from '#ternmq/protocol/frame/response-code.ts'
 import { responseCodeOf } from '#ternmq/remoting/response-code-of.ts'
 import { environmentName, flagName } from '#ternmq/server/config/config.ts'
-import { unsupportedSettingNames } from '#ternmq/server/config/foreign-settings.ts'
+import { unsupportedSettingNames } from '#ternmq/server/config/unsupported-settings.ts'
 import {
   mainSettings,
   type SettingName,

@@ -1,6 +1,6 @@
 import type { Authority } from '../auth/authority.ts'
 import type { Connection, Host, Logger } from '../base/host.ts'
-import { RateLimitedLog } from '../base/sparse-log.ts'
+import { RateLimitedLog } from '../base/rate-limited-log.ts'
 import type { AuditLog } from '../broker/tables/audit/audit-log.ts'
 import type { Quotas } from '../broker/tables/quotas/quotas.ts'
 import { BarrierConnection, type CommitBarrier } from './commit-barrier.ts'

@@ -5,7 +5,7 @@ import { ClientError } from '../client/client-error.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { BrokerAddress } from './cluster/servers.ts'
 import type { Dialects } from './dialects/dialects.ts'
-import type { NameTranslator } from './dialects/spelling.ts'
+import type { NameTranslator } from './dialects/name-translator.ts'
 import type { Report } from './doctor/report.ts'
 import type { BodySchemas } from './formats/schemas/body-schemas.ts'
 import type { InputOf, OptionTable } from './option.ts'
@@ -13,7 +13,7 @@ import type { RabbitmqLinks, UrlImport } from './rabbitmq-links.ts'
 import type { Machine } from './reports/capacity/machine.ts'
 import type { Problem } from './reports/problem.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
-import type { ApiSpec, McpToolSpec } from './verb-terms.ts'
+import type { ApiSpec, McpToolSpec } from './verb-specs.ts'
 
 /** A cell of a result. */
 export type Value = string | number | boolean | undefined | JsonOnly

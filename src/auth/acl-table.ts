@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import { SizeTrackingMap } from '../base/weighed-map.ts'
+import { SizeTrackingMap } from '../base/size-tracking-map.ts'
 import { type FastJsonObject, readFastJson } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'

@@ -1,5 +1,5 @@
 import type { AclTable } from './acl-table.ts'
-import type { VhostGrants } from './host-grants.ts'
+import type { VhostGrants } from './vhost-grants.ts'
 import {
   type Access,
   type Action,

@@ -1,9 +1,9 @@
 import type { HeapBudget } from '../base/heap-budget.ts'
 import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 import { AclTable } from './acl-table.ts'
-import { SharedSecretBox } from './shared-seal.ts'
+import { SharedSecretBox } from './shared-secret-box.ts'
 import { UNREADABLE } from './user.ts'
-import type { UserReplication } from './user-copies.ts'
+import type { UserReplication } from './user-replication.ts'
 import { UserEntries, type UserTables } from './user-entries.ts'
 import { USER_BYTES, UserTable } from './user-table.ts'
 

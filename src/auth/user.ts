@@ -1,7 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields, REQUEST_BODY } from '../protocol/json/json-fields.ts'
-import type { VhostGrants } from './host-grants.ts'
+import type { VhostGrants } from './vhost-grants.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const

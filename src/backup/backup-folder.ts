@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
-import { type BucketLocation, BucketTarget } from './bucket-shelf.ts'
-import { DiskTarget } from './disk-shelf.ts'
+import { type BucketLocation, BucketTarget } from './bucket-target.ts'
+import { DiskTarget } from './disk-target.ts'
 import type { Job } from './job.ts'
 import {
   type BackupLogPiece,
@@ -15,7 +15,7 @@ import {
   type StoredBlob,
   verifiedJsonOf,
 } from './manifest.ts'
-import { type BackupTarget, FILES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './shelf.ts'
+import { type BackupTarget, FILES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './backup-target.ts'
 
 const NUMBER_DIGITS = 8
 const UNFINISHED = 'unfinished'

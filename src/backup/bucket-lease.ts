@@ -2,7 +2,7 @@ import { type Bucket, BucketError } from '../base/bucket.ts'
 import { checkConditionalWrites, createIdempotently } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host, Timer } from '../base/host.ts'
-import { LEASES_DIR } from './shelf.ts'
+import { LEASES_DIR } from './backup-target.ts'
 
 const LEASE_MS = 180_000
 const RENEW_MS = 30_000

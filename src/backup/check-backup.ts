@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { mapConcurrently } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/map-concurrently.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import type { LogBytes } from '../store/commit-log/whole-records.ts'
 import type { BackupFolder } from './backup-folder.ts'

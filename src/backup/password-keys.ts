@@ -2,9 +2,9 @@ import { SecretBox } from '../auth/secret-box.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
-import { mapConcurrently } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/map-concurrently.ts'
 import { runToEnd } from '../base/steps.ts'
-import { canHaveHashes, decryptingHashes, KEY_NAME, keyFolderOf, NO_CIPHERTEXT } from './hidden-hashes.ts'
+import { canHaveHashes, decryptingHashes, KEY_NAME, keyFolderOf, NO_CIPHERTEXT } from './encrypted-hashes.ts'
 import type { SourceFile, SourceStore } from './restore-source.ts'
 
 const USER_FOLDERS = ['auth/', 'namesrv/auth/']

@@ -1,7 +1,7 @@
 import { basename, dirname, resolve } from 'node:path'
 import { backupPathOf } from '../base/atomic-file.ts'
 import type { Disk, File, Host } from '../base/host.ts'
-import { mapConcurrently } from '../base/side-by-side.ts'
+import { mapConcurrently } from '../base/map-concurrently.ts'
 import { TwinnedFile } from '../base/twinned-file.ts'
 import { CLAIM_KEY, newClaimTable } from '../broker/tables/tier/tier-state.ts'
 import { RESTORED_FILE } from '../broker/topics/replication/log-takeover.ts'

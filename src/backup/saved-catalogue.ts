@@ -2,7 +2,7 @@ import type { Disk } from '../base/host.ts'
 import { CatalogueTable } from '../broker/tables/catalogue/catalogue-table.ts'
 import { DEVICE_USERS, USERS } from '../protocol/catalogue/access-kinds.ts'
 import type { EntryLog } from '../protocol/catalogue/entry-log.ts'
-import { LOST_HASH } from './hidden-hashes.ts'
+import { LOST_HASH } from './encrypted-hashes.ts'
 import { dropTable, readTable, replaceTable, tableIn } from './saved-table.ts'
 import type { OpenFile } from './state-files.ts'
 

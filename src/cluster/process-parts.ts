@@ -1,4 +1,4 @@
-import type { UserReplication } from '../auth/user-copies.ts'
+import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserDirectory } from '../auth/user-directory.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { GroupClock } from '../base/group-clock.ts'

@@ -1,6 +1,6 @@
 import { exceededLimitOf } from '../protocol/json/json-shape.ts'
 import type { Exchange } from './exchange.ts'
-import { HttpError } from './refusal.ts'
+import { HttpError } from './http-error.ts'
 
 /**
  * Reads a POST body, and requires the JSON content type, which a cross-site form cannot send.

@@ -1,5 +1,5 @@
 import { type Exchange, type Headers, send } from './exchange.ts'
-import { HttpError } from './refusal.ts'
+import { HttpError } from './http-error.ts'
 
 /** The page's Content Security Policy. It allows inline styles, which Mantine needs, but no inline scripts. */
 const CONTENT_SECURITY_POLICY = [

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
 import { CHECK_MS } from './access/sessions.ts'
 import type { Caller } from './api/api-request.ts'
-import { HttpError } from './refusal.ts'
+import { HttpError } from './http-error.ts'
 
 const CALLS_MAX = 48
 const CALLS_PER_OWNER_MAX = 24

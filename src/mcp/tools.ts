@@ -1,6 +1,6 @@
 import type { ApiVerb } from '../admin/calls/offers.ts'
 import { integer, type OptionTable, text } from '../admin/option.ts'
-import type { McpToolSpec } from '../admin/verb-terms.ts'
+import type { McpToolSpec } from '../admin/verb-specs.ts'
 
 /** An admin command, exposed as an MCP tool. */
 export interface Tool extends McpToolSpec {

@@ -5,7 +5,7 @@ import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { counter, gauge, type Metric, type Samples, SERIES_MAX, singleSample } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import { MetricsText } from './metrics-text.ts'
-import { ScrapeResponses } from './scrapers.ts'
+import { ScrapeResponses } from './scrape-responses.ts'
 
 async function partsOf(clock: VirtualClock, metrics: readonly Metric<undefined>[]): Promise<string[]> {
   const text = new MetricsText(new WorkSlices(clock, 1000), { node_id: 'a' })

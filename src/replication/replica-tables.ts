@@ -3,7 +3,7 @@ import { runToEnd, type Steps } from '../base/steps.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { writeInSlices } from '../protocol/json/sliced-json.ts'
-import type { SlaveCommit } from '../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../protocol/model/slave-commit.ts'
 
 /** A point-in-time copy of the tables, by name: the bytes of each table's file, or its JSON. */
 export type TableContents = readonly (readonly [name: string, content: Buffer | FastJsonObject])[]

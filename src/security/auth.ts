@@ -6,8 +6,8 @@ import {
   UserAuthority,
   VhostUserAuthority,
 } from '../auth/authority.ts'
-import { VhostAccounts } from '../auth/host-accounts.ts'
-import type { UserReplication } from '../auth/user-copies.ts'
+import { VhostAccounts } from '../auth/vhost-accounts.ts'
+import type { UserReplication } from '../auth/user-replication.ts'
 import { UserDirectory } from '../auth/user-directory.ts'
 import type { UserView } from '../auth/user-view.ts'
 import { MqError, messageOf } from '../base/errors.ts'

@@ -1,4 +1,4 @@
-import type { UserReplication } from '../auth/user-copies.ts'
+import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserDirectory } from '../auth/user-directory.ts'
 import { UserView } from '../auth/user-view.ts'
 import { messageOf } from '../base/errors.ts'

@@ -1,6 +1,6 @@
 import { AclTable } from '../auth/acl-table.ts'
 import { SecretBox } from '../auth/secret-box.ts'
-import { UserReplication } from '../auth/user-copies.ts'
+import { UserReplication } from '../auth/user-replication.ts'
 import { UserTable } from '../auth/user-table.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'

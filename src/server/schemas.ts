@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import type { BodySchemas } from '../admin/formats/schemas/body-schemas.ts'
 import { httpGet } from '../base/host/real/http-calls.ts'
-import { readUserFile } from '../base/host/real/written-file.ts'
+import { readUserFile } from '../base/host/real/user-file.ts'
 import type { Clock } from '../base/host.ts'
 
 /** Returns a lazy loader for the schemas that admin commands use to decode bodies. Undefined without `path`. */

@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import { LossTolerantDisk } from '../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, Host, Logger } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
 import { messagesOf } from '../protocol/batch/batch-messages.ts'

@@ -1,6 +1,6 @@
 import type { Steps } from '../base/steps.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
-import type { RetentionRules } from './retention/keeper.ts'
+import type { RetentionRules } from './retention/retention-rules.ts'
 
 /** The callbacks that a store needs from the broker that runs it. A tool leaves out those that it does not need. */
 export interface StoreOwner {

@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import type { ChecksummedRange } from './checksums/summed-range.ts'
+import type { ChecksummedRange } from './checksums/checksummed-range.ts'
 import type { IndexShape } from './index/index-file.ts'
 import type { ReadLimits } from './read/read-limits.ts'
 

@@ -1,7 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import type { System } from '../server/system/system.ts'
-import type { TestEnvironment } from './machine.ts'
+import type { TestEnvironment } from './test-environment.ts'
 
 /** How many sets of random ports the first start tries. */
 const ATTEMPTS_MAX = 50

@@ -4,7 +4,7 @@ import { replaceFileSync } from '../base/atomic-file.ts'
 import { testHost } from '../broker/test-kit/broker-fixture.ts'
 import { mqttModel } from '../modules/mqtt/model/mqtt-model.ts'
 import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
-import { ArchiveCatchUp } from './archived-rest.ts'
+import { ArchiveCatchUp } from './archive-catch-up.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const HASH = `$6$salt$${'A'.repeat(86)}==`

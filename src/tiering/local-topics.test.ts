@@ -9,7 +9,7 @@ import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../protocol/model/remote-storage.ts'
 import { encodeTablesSync, replaceTableSync } from '../replication/replica-tables.ts'
 import { partOf } from '../store/segments/run.ts'
-import { SavedTierIdentity } from './owner/seat.ts'
+import { SavedTierIdentity } from './owner/saved-tier-identity.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 import { TestTools } from './test-kit/test-tools.ts'
 

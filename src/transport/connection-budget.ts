@@ -3,7 +3,7 @@ import { outOfMemoryText } from '../base/heap-budget.ts'
 import type { Clock } from '../base/host.ts'
 import { BufferPool } from './buffer-pool.ts'
 import { MemoryBudget, type MemoryLimits } from './memory-budget.ts'
-import { TurnTimeBudget } from './turn-share.ts'
+import { TurnTimeBudget } from './turn-time-budget.ts'
 
 /** The estimated heap memory of an idle connection, including the objects of Node.js. */
 export const CONNECTION_BYTES = { plain: 4096, tls: 24_576 } as const

@@ -1,5 +1,5 @@
 import type { Clock, Connection, Endpoint, Listener, Logger, Net, Timer } from '../base/host.ts'
-import { RateLimitedLog } from '../base/sparse-log.ts'
+import { RateLimitedLog } from '../base/rate-limited-log.ts'
 import { StepRunner, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
 import { CONNECTION_BYTES, ConnectionBudget } from './connection-budget.ts'

@@ -1,5 +1,5 @@
 import type { Buffers } from '../base/buffers.ts'
-import { clearList } from '../base/empty.ts'
+import { clearList } from '../base/clear-list.ts'
 import type { Connection } from '../base/host.ts'
 import { LARGE_BUFFER_BYTES, SMALL_BYTES, WIDE_BYTES } from './buffer-pool.ts'
 

@@ -10,8 +10,8 @@ import { type AccountOwner, CountedBuffers, InputMemory, MemoryAccount } from '.
 import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { Output } from './output.ts'
 import type { PeerLink } from './peer-link.ts'
-import { HandedOverConnection } from './released-connection.ts'
-import type { TurnTimeBudget } from './turn-share.ts'
+import { HandedOverConnection } from './handed-over-connection.ts'
+import type { TurnTimeBudget } from './turn-time-budget.ts'
 
 /** The clock is read after this many steps. A request counts as one step, and so do 4 KiB of input or output. */
 const STEPS_PER_READING = 16

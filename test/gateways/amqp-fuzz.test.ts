@@ -18,7 +18,7 @@ import {
   type TestAmqpClient,
 } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
 import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
-import { HostError } from '#ternmq/modules/amqp/model/types/host-error.ts'
+import { HostError } from '#ternmq/modules/amqp/model/types/vhost-error.ts'
 import { damaged, drawnFields, drawnProperties, METHOD_NAMES, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)

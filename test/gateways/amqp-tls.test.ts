@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { connect, credentials } from 'amqplib'
-import { VhostLogin } from '#ternmq/access/host-login.ts'
+import { VhostLogin } from '#ternmq/access/vhost-login.ts'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { addressAt } from './sites.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { CAUGHT_UP_FILE } from '#ternmq/broker/topics/replication/caught-up.ts'
+import { CAUGHT_UP_FILE } from '#ternmq/broker/topics/replication/catch-up-tracker.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { commit, fill, Stage } from '#ternmq/modules/kafka/test-kit/transaction-stage.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'

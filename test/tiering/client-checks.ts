@@ -9,7 +9,7 @@ import {
   streamedBody,
   textBody,
 } from '#ternmq/base/host/test-kit/bucket.contract.ts'
-import { mapConcurrently } from '#ternmq/base/side-by-side.ts'
+import { mapConcurrently } from '#ternmq/base/map-concurrently.ts'
 import { probeBucket } from '#ternmq/tiering/owner/probe.ts'
 import { type ClientOptions, MINIO_KMS_KEY, type S3Server } from './s3-server.ts'
 import type { Scenarios } from './scenarios.ts'

@@ -1,6 +1,6 @@
 import { AclTable, subjectOf } from '../../auth/acl-table.ts'
 import { type Authority, UserAuthority } from '../../auth/authority.ts'
-import { VhostAccounts } from '../../auth/host-accounts.ts'
+import { VhostAccounts } from '../../auth/vhost-accounts.ts'
 import { decodeAcl } from '../../auth/policy.ts'
 import { SecretBox } from '../../auth/secret-box.ts'
 import { UserDirectory } from '../../auth/user-directory.ts'

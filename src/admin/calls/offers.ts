@@ -1,6 +1,6 @@
 import { flag, type Option, type OptionTable, text } from '../option.ts'
 import type { Verb } from '../verb.ts'
-import type { ApiSpec, PresentStateQuery } from '../verb-terms.ts'
+import type { ApiSpec, PresentStateQuery } from '../verb-specs.ts'
 
 /** An admin command that is available through the HTTP API and MCP. */
 export interface ApiVerb extends Omit<ApiSpec, 'without' | 'present'> {

@@ -4,7 +4,7 @@ import { readPartitionRange } from '../../protocol/catalogue/topics.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { allowMissingTopic, type Cluster, isForbidden } from './cluster.ts'
-import { isUnsupportedRequest } from './lacking-request.ts'
+import { isUnsupportedRequest } from './unsupported-request.ts'
 
 /** The partitions of a topic as Kafka clients see them. */
 export interface TopicPartitions {

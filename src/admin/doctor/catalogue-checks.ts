@@ -1,4 +1,4 @@
-import { ReportingCluster } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { catalogueProblems } from '../reports/topologies.ts'
 import type { TopologyProblem } from '../reports/topology-problems.ts'
 import type { VerbContext } from '../verb.ts'

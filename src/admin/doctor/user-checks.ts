@@ -1,6 +1,6 @@
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { differenceProblems } from '../reports/difference-problems.ts'
-import { ReportingCluster } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { weakDenials } from '../users/weak-denials.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Report } from './report.ts'

@@ -13,7 +13,7 @@ import {
   findBlockedQueues,
   PENDING_COMMAND,
   warnOfBlockedQueues,
-} from '../groups/held-queues.ts'
+} from '../groups/blocked-queues.ts'
 import { kindOfRecordAt } from '../groups/kafka-transactions.ts'
 import { readersOf } from '../groups/queue-reader.ts'
 import { logicalPositions } from '../topics/static-mappings.ts'

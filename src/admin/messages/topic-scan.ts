@@ -8,10 +8,10 @@ import {
   findBlockedQueues,
   MESSAGES_OMITTED_TEXT,
   warnOfBlockedQueues,
-} from '../groups/held-queues.ts'
+} from '../groups/blocked-queues.ts'
 import { type QueueReader, readersOf, type UnresponsiveBrokers } from '../groups/queue-reader.ts'
 import type { VerbContext } from '../verb.ts'
-import { QueueScanner } from './queue-lane.ts'
+import { QueueScanner } from './queue-scanner.ts'
 
 /** The memory limit for all messages that a scan has buffered. */
 const LOADED_BYTES_MAX = 32 * 1024 * 1024

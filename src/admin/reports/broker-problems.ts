@@ -18,7 +18,7 @@ import type { ReplicationGroup } from '../topology/replication/replication-group
 import type { BrokerSummary } from './broker-summaries.ts'
 import type { Problem } from './problem.ts'
 import { messagesIn, statsOf } from './rocketmq-topics.ts'
-import { isUnsupportedRequest, type ReportingCluster, unlessRefused } from './survey.ts'
+import { isUnsupportedRequest, type ReportingCluster, unlessRefused } from './reporting-cluster.ts'
 
 /** A replica counts as behind if it lacks a message this old, even if its master still reports it as in sync. */
 const REPLICA_BEHIND_MS = 10_000

@@ -12,7 +12,7 @@ import { mapConcurrently } from '../cluster/many-requests.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
 import { rocketmqTopics } from './rocketmq-topics.ts'
-import { isUnsupportedRequest, type ReportingCluster, type ReportScope } from './survey.ts'
+import { isUnsupportedRequest, type ReportingCluster, type ReportScope } from './reporting-cluster.ts'
 
 /** The topics of a TernMQ or RocketMQ broker. */
 export async function topicReportsAt(

@@ -21,7 +21,7 @@ import {
 import type { BrokerWithReport } from '../topology/replication/replication-report.ts'
 import type { Row } from '../verb.ts'
 import { sumOf } from './merge.ts'
-import type { ReportingCluster } from './survey.ts'
+import type { ReportingCluster } from './reporting-cluster.ts'
 
 /** A broker as its replication group reports it. */
 interface Replica {

@@ -8,7 +8,7 @@ import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'
 import { groupReportsAt } from './broker-reports.ts'
 import { byName, type FromBroker, maxOf } from './merge.ts'
-import { type ReportingCluster, type ReportScope, unlessRefused } from './survey.ts'
+import { type ReportingCluster, type ReportScope, unlessRefused } from './reporting-cluster.ts'
 
 /** One row for each client and each of its groups. */
 export async function clientRows(survey: ReportingCluster, scope: ReportScope): Promise<Row[]> {

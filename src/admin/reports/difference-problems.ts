@@ -2,10 +2,10 @@ import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { ternmq } from '../output/shell-words.ts'
-import { fetchClusterGroups, joinedLeaders } from '../topology/adoption/census.ts'
+import { fetchClusterGroups, joinedLeaders } from '../topology/adoption/cluster-groups.ts'
 import { titleOf } from '../topology/adoption/differences.ts'
 import type { Problem } from './problem.ts'
-import type { ReportingCluster } from './survey.ts'
+import type { ReportingCluster } from './reporting-cluster.ts'
 import { userProblems } from './user-problems.ts'
 
 /** Reports what `cluster upgrade` has left to do, and other user differences between servers. */

@@ -1,7 +1,7 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
-import { type BlockedQueue, blockedQueuesText, PENDING_COMMAND } from '../groups/held-queues.ts'
+import { type BlockedQueue, blockedQueuesText, PENDING_COMMAND } from '../groups/blocked-queues.ts'
 import { countText, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { groupHealthOf, isSlow } from './group-health.ts'

@@ -13,7 +13,7 @@ import {
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import { groupReportsAt } from './broker-reports.ts'
 import { byName, byTopic, type FromBroker, maxOf, sumOf } from './merge.ts'
-import type { ReportingCluster, ReportScope } from './survey.ts'
+import type { ReportingCluster, ReportScope } from './reporting-cluster.ts'
 
 /** A consumer group, summed over all brokers. The backlog excludes retry topics. Undefined fields are unknown. */
 export interface GroupSummary extends Backlog {

@@ -9,7 +9,7 @@ import { JsonOnly, type Preview, type VerbContext } from '../verb.ts'
 import { topicReportsAt } from './broker-reports.ts'
 import { groupSummaries } from './group-summaries.ts'
 import { pendingAt, pendingSum, pendingText } from './pending-text.ts'
-import { ReportingCluster, type ReportScope } from './survey.ts'
+import { ReportingCluster, type ReportScope } from './reporting-cluster.ts'
 import { type GroupLag, topicRows } from './topic-summaries.ts'
 
 /** Builds the preview for deleting a topic: the effect, and how many messages would be lost. */

@@ -1,7 +1,7 @@
 import { decodeJsonReport } from '../../protocol/body/json-report.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import type { RequestId } from '../cluster/servers.ts'
-import { isUnsupportedRequest } from './survey.ts'
+import { isUnsupportedRequest } from './reporting-cluster.ts'
 
 /** Fetches a report from a master. Undefined for a replica, which has no clients, or if the request is unsupported. */
 export async function masterReportOf<Report>(

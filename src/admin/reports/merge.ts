@@ -1,6 +1,6 @@
 import { addBacklog, noBacklogIn, type TopicBacklog } from '../../protocol/body/reports.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
-import type { BrokerReports } from './survey.ts'
+import type { BrokerReports } from './reporting-cluster.ts'
 
 /** The sum of the known values. Undefined if there is none. */
 export function sumOf(values: Iterable<number | undefined>): number | undefined {

@@ -2,7 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { decodePendingCounts, type PendingCounts } from '../../protocol/body/pending-counts.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import type { ReportScope } from './survey.ts'
+import type { ReportScope } from './reporting-cluster.ts'
 
 const NOUNS = [
   ['delayed', 'delayed message', 'delayed messages'],

@@ -9,7 +9,7 @@ import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { runningInfo } from '../groups/group-progress.ts'
 import { inconsistentTopics } from './group-health.ts'
-import type { ReportingCluster } from './survey.ts'
+import type { ReportingCluster } from './reporting-cluster.ts'
 
 /** How long a client may take to report its queues. */
 const CLIENT_MS = 1500

@@ -8,7 +8,7 @@ import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { maxOf, sumOf } from './merge.ts'
-import { type ReportingCluster, unlessRefused } from './survey.ts'
+import { type ReportingCluster, unlessRefused } from './reporting-cluster.ts'
 
 /** The maximum number of per-topic or per-group requests of one kind that a report sends to a RocketMQ broker. */
 export const SINGLE_REQUESTS_MAX = 200

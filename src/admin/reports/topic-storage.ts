@@ -5,7 +5,7 @@ import { retentionText } from '../output/retention-text.ts'
 import type { Row, Value } from '../verb.ts'
 import { topicSizesAt } from './broker-reports.ts'
 import { byName, type FromBroker, sumOf } from './merge.ts'
-import type { ReportingCluster, ReportScope } from './survey.ts'
+import type { ReportingCluster, ReportScope } from './reporting-cluster.ts'
 
 const formatSize = (bytes: Value): string => sizeText(Number(bytes))
 

@@ -6,7 +6,7 @@ import { timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row } from '../verb.ts'
 import { groupReportsAt, topicReportsAt } from './broker-reports.ts'
 import { byName, byTopic, type FromBroker, maxOf, sumOf } from './merge.ts'
-import type { BrokerReports, ReportingCluster, ReportScope } from './survey.ts'
+import type { BrokerReports, ReportingCluster, ReportScope } from './reporting-cluster.ts'
 import { storageCells } from './topic-storage.ts'
 
 /** One consumer group's lag on a topic, as listed in the cell `groupList`. */

@@ -7,7 +7,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type BrokerChoice, isUnreachableError } from '../cluster/cluster.ts'
 import { CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { isBehind, type Topology } from '../topology/catalogue/topology.ts'
-import { type ReportingCluster, unlessRefused } from './survey.ts'
+import { type ReportingCluster, unlessRefused } from './reporting-cluster.ts'
 import { type TopologyProblem, topologyProblems } from './topology-problems.ts'
 
 /** How long to wait for a catalogue change in progress to reach all broker groups. */

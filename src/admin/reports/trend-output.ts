@@ -6,7 +6,7 @@ import { oneOf } from '../option.ts'
 import { spanText, timeCells } from '../output/rows.ts'
 import { type Output, type Row, table, type VerbContext } from '../verb.ts'
 import { diskForecast, type LagForecast, lagForecast } from './forecast.ts'
-import { withShortTimeouts } from './impatient.ts'
+import { withShortTimeouts } from './short-timeouts.ts'
 import { mergedTrend, type ReplicaTrend } from './merged-trend.ts'
 
 export const trendRange = oneOf('1h', TREND_RANGES, 'how far to look back')

@@ -6,7 +6,7 @@ import { namesOf } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import type { Problem } from './problem.ts'
-import type { ReportingCluster } from './survey.ts'
+import type { ReportingCluster } from './reporting-cluster.ts'
 
 const REPEAT_CHANGE_ADVICE = 'Repeat the change that a server has missed.'
 

@@ -6,7 +6,7 @@ import {
   isReached,
   MESSAGES_OMITTED_TEXT,
   warnOfBlockedQueues,
-} from '../groups/held-queues.ts'
+} from '../groups/blocked-queues.ts'
 import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'

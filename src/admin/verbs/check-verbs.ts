@@ -19,7 +19,7 @@ import { integer, required } from '../option.ts'
 import { countText } from '../output/rows.ts'
 import { type GroupSummary, groupSummaries } from '../reports/group-summaries.ts'
 import type { Problem } from '../reports/problem.ts'
-import { ReportingCluster } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { catalogueProblems } from '../reports/topologies.ts'
 import { raftFindings } from '../topology/replication/raft-findings.ts'
 import {

@@ -3,7 +3,7 @@ import { CLOSED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { flag, required } from '../option.ts'
 import { clientRows } from '../reports/client-list.ts'
-import { ReportingCluster } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { done, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const close = verb('client', 'close', {

@@ -16,7 +16,7 @@ import {
   queueOwners,
   runningInfo,
 } from '../groups/group-progress.ts'
-import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/held-queues.ts'
+import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/blocked-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'

@@ -8,7 +8,7 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
-import { CONSUMERS_WAIT_TEXT, loadingText } from '../groups/held-queues.ts'
+import { CONSUMERS_WAIT_TEXT, loadingText } from '../groups/blocked-queues.ts'
 import { kafkaTransactionsAt } from '../groups/kafka-transactions.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/host.ts'
-import { encodeRecoverGroupRequest } from '../../protocol/body/recovery-order.ts'
+import { encodeRecoverGroupRequest } from '../../protocol/body/recover-group-request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'

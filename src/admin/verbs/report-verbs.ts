@@ -1,6 +1,6 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
-import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/held-queues.ts'
+import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/blocked-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { byTopicAndQueue, countText } from '../output/rows.ts'
 import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'
@@ -15,11 +15,11 @@ import {
   stuckSeconds,
 } from '../reports/group-health.ts'
 import { type GroupSummary, groupSummaries, queuesOf } from '../reports/group-summaries.ts'
-import { ReportingCluster, type ReportScope } from '../reports/survey.ts'
+import { ReportingCluster, type ReportScope } from '../reports/reporting-cluster.ts'
 import { STORAGE_COLUMNS } from '../reports/topic-storage.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
-import { byLag } from '../verb-terms.ts'
+import { byLag } from '../verb-specs.ts'
 import { choice } from './topic-verbs.ts'
 
 const brokerSummary = verb('broker', 'summary', {

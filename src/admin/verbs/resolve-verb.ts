@@ -4,7 +4,7 @@ import { KEYS_PER_COMMIT, RESOLVE_DISPUTES, type Resolution } from '../../protoc
 import { DISPUTES, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 import { flag, type InputOf, text } from '../option.ts'
 import { countText } from '../output/rows.ts'
-import { fetchClusterGroups, joinedLeaders, requireJoined } from '../topology/adoption/census.ts'
+import { fetchClusterGroups, joinedLeaders, requireJoined } from '../topology/adoption/cluster-groups.ts'
 import { hasValue, inventoryOf, titleOf } from '../topology/adoption/differences.ts'
 import type { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { done, JsonOnly, type Output, table, type Verb, verb } from '../verb.ts'

@@ -3,7 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { possibleOwnersOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { pendingAt, pendingText } from '../reports/pending-text.ts'
-import { isUnsupportedRequest } from '../reports/survey.ts'
+import { isUnsupportedRequest } from '../reports/reporting-cluster.ts'
 
 /** The input of `offset skip`. */
 interface SkipInput {

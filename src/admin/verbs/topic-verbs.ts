@@ -31,7 +31,7 @@ import {
 } from '../option.ts'
 import { byBrokerAndQueue, countText, namesOf, timeCells } from '../output/rows.ts'
 import { topicLosses } from '../reports/losses.ts'
-import { ReportingCluster } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { STORAGE_COLUMNS, storageOfAll, storageRows } from '../reports/topic-storage.ts'
 import { mastersForTopic } from '../topics/kafka-topics.ts'
 import { putTopicAt } from '../topics/put-topic.ts'

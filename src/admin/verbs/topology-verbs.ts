@@ -1,5 +1,5 @@
 import type { BrokerChoice } from '../cluster/cluster.ts'
-import { ReportingCluster } from '../reports/survey.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'
 import { keeperDownProblem } from '../reports/topology-problems.ts'
 import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'

@@ -3,7 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { required } from '../option.ts'
 import { trendOutput, trendRange, trendsAt, trendTexts } from '../reports/trend-output.ts'
 import { type Verb, verb } from '../verb.ts'
-import { newestFirst } from '../verb-terms.ts'
+import { newestFirst } from '../verb-specs.ts'
 import { choice } from './topic-verbs.ts'
 
 const brokerHistoryVerb = verb('broker', 'history', {

@@ -14,7 +14,7 @@ import {
   isNew,
   planAdoption,
 } from '../topology/adoption/adoption-plan.ts'
-import { fetchClusterGroups } from '../topology/adoption/census.ts'
+import { fetchClusterGroups } from '../topology/adoption/cluster-groups.ts'
 import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/level-plan.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../topology/replication/group-upgrade.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'

@@ -10,7 +10,7 @@ import {
   isReached,
   LONG_TRANSACTION_MS,
   warnOfBlockedQueues,
-} from '../groups/held-queues.ts'
+} from '../groups/blocked-queues.ts'
 import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions } from '../messages/message-filter.ts'

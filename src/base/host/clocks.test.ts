@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RealClock } from './real/real-clock.ts'
-import { AdvanceableClock } from './simulated/forward-clock.ts'
+import { AdvanceableClock } from './simulated/advanceable-clock.ts'
 import { VirtualClock } from './simulated/virtual-clock.ts'
 
 describe('RealClock', () => {

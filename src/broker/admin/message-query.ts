@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { whenLoaded } from '../../base/not-loaded.ts'
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'

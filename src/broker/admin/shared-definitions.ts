@@ -1,7 +1,7 @@
 import type { Pin } from '../../protocol/catalogue/pins.ts'
 import type { PartitionRange, Share } from '../../protocol/catalogue/topics.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
-import type { PartitionLayout } from '../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../protocol/model/partition-layout.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { TopicState } from '../retention/topic-retention.ts'

@@ -24,7 +24,7 @@ import type { QueueState } from './model/queue-state.ts'
 import type { GetRequest, Receiver, Subscription } from './model/receiver.ts'
 import type { SyncNeed } from './model/sync-need.ts'
 import type { Publication, Publisher } from './publisher.ts'
-import { type EngineParts, EngineRun } from './term.ts'
+import { type EngineParts, EngineRun } from './engine-run.ts'
 
 /** Interval at which a replica reads the journal, and at which a failed load is retried. */
 const JOURNAL_POLL_MS = { used: 250, unused: 2000 } as const

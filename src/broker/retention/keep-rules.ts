@@ -1,6 +1,6 @@
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { RetentionSnapshot } from '../../store/retention/keeper.ts'
+import type { RetentionSnapshot } from '../../store/retention/retention-rules.ts'
 import { UNDECIDED } from '../../store/segments/run.ts'
 import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'

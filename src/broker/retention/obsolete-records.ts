@@ -2,7 +2,7 @@ import { firstIndex } from '../../base/first-index.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { Urgency } from '../../store/retention/keeper.ts'
+import type { Urgency } from '../../store/retention/retention-rules.ts'
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 

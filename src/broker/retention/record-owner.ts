@@ -1,5 +1,5 @@
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { RetentionRules } from '../../store/retention/keeper.ts'
+import type { RetentionRules } from '../../store/retention/retention-rules.ts'
 import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 
 /** Which records of a `RecordOwner` were live at one moment. No crash or leader change revives the others. */

@@ -1,6 +1,6 @@
 import type { Retention } from '../../protocol/body/topic-retention.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
-import type { LocalRetentionLimit } from '../../store/retention/keeper.ts'
+import type { LocalRetentionLimit } from '../../store/retention/retention-rules.ts'
 
 /** From this feature level on, all stored retention settings are adopted: they apply to all protocols. */
 export const ADOPTION_LEVEL = 5

@@ -1,4 +1,4 @@
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 

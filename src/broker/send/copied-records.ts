@@ -3,7 +3,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { recordsAndTraces } from '../../store/damage/needed-walk.ts'
+import { recordsAndTraces } from '../../store/damage/strict-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { mayBeUnmarkedCopy, type UnmarkedCopies } from './unmarked-copies.ts'
 

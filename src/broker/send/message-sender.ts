@@ -27,7 +27,7 @@ import {
 } from '../topics/message/added-properties.ts'
 import { type Diversion, type Divert, DivertedWaiter } from '../topics/message/diversion.ts'
 import type { IncomingMessage } from '../topics/message/incoming-message.ts'
-import { checkNumericFields } from '../topics/message/message-marks.ts'
+import { checkNumericFields } from '../topics/message/numeric-fields.ts'
 import { applyPriority } from '../topics/message/priority.ts'
 import {
   DIVERTED_PROPERTIES_BYTES_MAX,

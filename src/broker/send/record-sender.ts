@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { KafkaRecordCursor } from '../../protocol/batch/record-walk.ts'
+import type { KafkaRecordCursor } from '../../protocol/batch/kafka-record-cursor.ts'
 import { INDEXED_PROPERTY, padBatch, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import {

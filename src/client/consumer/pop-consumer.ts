@@ -32,7 +32,7 @@ import { FILTER_RULE, type Filter, type Subscription, subscriptionTo } from '../
 import { CONSUMER_DEFAULTS } from './consumer-options.ts'
 import type { Handler } from './handler-runner.ts'
 import { PopCalls, type PoppedMessage } from './pop-calls.ts'
-import { PopRunner } from './pop-work.ts'
+import { PopRunner } from './pop-runner.ts'
 import { PULL_RULES, type PullOptions } from './pull-session.ts'
 
 /** Options of a pop consumer. */

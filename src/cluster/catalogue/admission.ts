@@ -2,7 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
-import { CatalogueJoinDecision, mustWaitError } from './newcomer.ts'
+import { CatalogueJoinDecision, mustWaitError } from './join-decision.ts'
 import type { CatalogueParticipant } from './participant.ts'
 import { statusesIn } from './survey.ts'
 

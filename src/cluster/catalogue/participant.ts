@@ -1,7 +1,7 @@
 import type { UserDirectory } from '../../auth/user-directory.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { CatalogueServer } from '../../broker/tables/catalogue/keeper.ts'
+import type { CatalogueServer } from '../../broker/tables/catalogue/catalogue-server.ts'
 import type { KeeperLink } from '../../broker/tables/catalogue/shared-changes.ts'
 import type { EntryKind } from '../../protocol/catalogue/entry.ts'
 import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { CatalogueServer } from '../../broker/tables/catalogue/keeper.ts'
+import { CatalogueServer } from '../../broker/tables/catalogue/catalogue-server.ts'
 import { SharedDraft } from '../../broker/tables/catalogue/shared-draft.ts'
 import {
   AWAIT_CATALOGUE,

@@ -4,7 +4,7 @@ import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { GroupCalls } from './group-calls.ts'
-import { mustWaitError } from './newcomer.ts'
+import { mustWaitError } from './join-decision.ts'
 import type { CatalogueParticipant } from './participant.ts'
 import { statusesIn } from './survey.ts'
 

@@ -1,7 +1,7 @@
 import type { WorkSlices } from '../../base/work-slices.ts'
 import type { BrokerFeature } from '../../broker/tables/lifecycle/broker-feature.ts'
 import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
-import type { CopyProgress } from '../../protocol/catalogue/drain-orders.ts'
+import type { CopyProgress } from '../../protocol/catalogue/drain-calls.ts'
 import type { WantedTopic } from '../../protocol/peer/copy-calls.ts'
 
 /** A kind of leftover message that prevents the removal of a drained group. */

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
-import { GET_OBSTACLES, GET_READERS, VACATE_VHOSTS } from '../../protocol/catalogue/drain-orders.ts'
+import { GET_OBSTACLES, GET_READERS, VACATE_VHOSTS } from '../../protocol/catalogue/drain-calls.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'

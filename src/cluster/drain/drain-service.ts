@@ -14,7 +14,7 @@ import {
   type RemainsQuery,
   type TopicReaders,
   VACATE_VHOSTS,
-} from '../../protocol/catalogue/drain-orders.ts'
+} from '../../protocol/catalogue/drain-calls.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { HandlersByCode } from '../../protocol/frame/request.ts'

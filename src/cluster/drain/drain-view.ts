@@ -10,9 +10,9 @@ import {
   GET_COPIES,
   GET_READERS,
   GET_REMAINS,
-} from '../../protocol/catalogue/drain-orders.ts'
+} from '../../protocol/catalogue/drain-calls.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
-import { DEFAULT_VHOST, DEFAULT_VHOST_DISPUTE, groupOfVhost } from '../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST, DEFAULT_VHOST_DISPUTE, groupOfVhost } from '../../protocol/catalogue/vhosts.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import { nameKeeper } from '../adoption/keeper-change.ts'

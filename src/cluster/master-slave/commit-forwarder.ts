@@ -4,7 +4,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/slave-commit.ts'
 
 interface CommitForwarderParts {
   readonly clock: Clock

@@ -8,7 +8,7 @@ import { type Epoch, isReplaced, lastWrittenEpoch } from '../../replication/epoc
 import { proofOf } from '../../replication/stream/handshake.ts'
 import { BUSY_MS_MAX, GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
-import type { ReplicaGroupFile } from './group-note.ts'
+import type { ReplicaGroupFile } from './replica-group-file.ts'
 
 /**
  * Why another broker keeps this master from accepting messages. `name`: it is the master. `onlyCopy`: it is a slave,

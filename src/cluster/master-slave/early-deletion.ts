@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { ReplicaGroupFile } from './group-note.ts'
+import type { ReplicaGroupFile } from './replica-group-file.ts'
 
 const INTERVAL_MS = 5000
 

@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import type { HaMaster } from '../../replication/master/ha-master.ts'
 import type { SlaveHello } from '../../replication/stream/handshake.ts'
-import type { JoiningSlave } from './group-note.ts'
+import type { JoiningSlave } from './replica-group-file.ts'
 import type { ReplicationParts } from './replication-parts.ts'
 
 /**

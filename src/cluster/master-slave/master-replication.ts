@@ -12,7 +12,7 @@ import {
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { type Epochs, lastWrittenEpoch } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
-import { freeSpaceOfPeers } from '../../replication/segments/room-call.ts'
+import { freeSpaceOfPeers } from '../../replication/segments/free-space-call.ts'
 import type { HaIdentity, SlaveHello } from '../../replication/stream/handshake.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
@@ -23,7 +23,7 @@ import { MissingSlaves } from './missing-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
 import { ReplicaCount } from './replica-count.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
-import { RocketmqSlaveCheck } from './rocketmq-copies.ts'
+import { RocketmqSlaveCheck } from './rocketmq-slave-check.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
 
 /** A slave is in sync if it has all messages that are older than this. */

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
-import type { ReplicaGroupFile } from './group-note.ts'
+import type { ReplicaGroupFile } from './replica-group-file.ts'
 
 interface ReplicaCountParts {
   readonly note: ReplicaGroupFile

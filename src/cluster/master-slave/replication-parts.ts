@@ -1,4 +1,4 @@
-import type { UserReplication } from '../../auth/user-copies.ts'
+import type { UserReplication } from '../../auth/user-replication.ts'
 import type { Host, Net } from '../../base/host.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -10,7 +10,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import { GroupTables } from '../replicas/group-tables.ts'
 import { isLocalTrusted, isTrusted } from '../replicas/trust.ts'
-import type { ReplicaGroupFile } from './group-note.ts'
+import type { ReplicaGroupFile } from './replica-group-file.ts'
 import { PeerHosts } from './peer-hosts.ts'
 
 export interface ReplicationParts {

@@ -14,7 +14,7 @@ import {
   ownHistory,
   slaveAhead,
 } from '../master-slave/competitor.ts'
-import type { ReplicaGroupFile } from '../master-slave/group-note.ts'
+import type { ReplicaGroupFile } from '../master-slave/replica-group-file.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { commitsAtSlaves } from './slave-commits.ts'

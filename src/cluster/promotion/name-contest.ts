@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import { type Competitor, competingMaster } from '../master-slave/competitor.ts'
-import type { ReplicaGroupFile } from '../master-slave/group-note.ts'
+import type { ReplicaGroupFile } from '../master-slave/replica-group-file.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
 /** How long a former master may take to notice that it was replaced. */

@@ -1,6 +1,6 @@
 import { clockOffsetText } from '../../base/group-clock.ts'
 import { waitUntil } from '../../base/wait-until.ts'
-import type { Handicap } from '../../replication/raft/fitness.ts'
+import type { Handicap } from '../../replication/raft/leader-fitness.ts'
 import type { MemberHealthReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { Roster } from '../../replication/raft/log/roster.ts'

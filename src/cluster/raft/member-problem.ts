@@ -1,6 +1,6 @@
 import { endpointText } from '../../base/written/address.ts'
 import { MAJORITY_LOST_ADVICE } from '../../protocol/body/replication-status.ts'
-import { isRoutine } from '../../replication/raft/fitness.ts'
+import { isRoutine } from '../../replication/raft/leader-fitness.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { MemberBroker } from './member-broker.ts'
 

@@ -1,7 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import type { CopyLimit } from '../../replication/copy-limit.ts'
-import type { LeaderFitness } from '../../replication/raft/fitness.ts'
+import type { LeaderFitness } from '../../replication/raft/leader-fitness.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { LogRepairer } from '../../replication/repair/log-repairer.ts'

@@ -1,4 +1,4 @@
-import type { UserReplication } from '../../auth/user-copies.ts'
+import type { UserReplication } from '../../auth/user-replication.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Broker } from '../../broker/broker.ts'

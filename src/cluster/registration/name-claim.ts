@@ -13,7 +13,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupRequests } from './group-requests.ts'
-import { NameConflictFile } from './refusal-note.ts'
+import { NameConflictFile } from './name-conflict-file.ts'
 import { registeredGroup } from './registered-members.ts'
 
 const REQUEST_TIMEOUT_MS = 3000

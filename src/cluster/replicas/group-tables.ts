@@ -1,6 +1,6 @@
-import type { UserReplication } from '../../auth/user-copies.ts'
+import type { UserReplication } from '../../auth/user-replication.ts'
 import type { Steps } from '../../base/steps.ts'
-import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/slave-commit.ts'
 import type { CopiedChange, ReplicaTables, TableContents } from '../../replication/replica-tables.ts'
 
 /** Table name under which users and policies are replicated. */

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Logger } from '../../base/host.ts'
-import { RateLimitedLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
 
 /** Reads a replica's lag from the log. Never throws, because timers request the broker's status. */

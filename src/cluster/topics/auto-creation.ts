@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import { RateLimitedLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import type { TopicUse } from '../../broker/tables/metadata/topic-table.ts'

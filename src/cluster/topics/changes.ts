@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { withTimeout } from '../../base/in-time.ts'
+import { withTimeout } from '../../base/with-timeout.ts'
 import { pushAll } from '../../base/lists.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'

@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { withTimeout } from '../../base/in-time.ts'
+import { withTimeout } from '../../base/with-timeout.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { decodeTopicRouteData, encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'

@@ -17,7 +17,7 @@ import {
   type TopicEntry,
 } from '../../protocol/catalogue/topics.ts'
 import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
-import type { PartitionLayout } from '../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../protocol/model/partition-layout.ts'
 import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
 import { changeEach } from './changes.ts'
 import { checkPartitionsStay, placesOf, setTopic, withPartitionNumbers, withPlaces } from './numbering.ts'

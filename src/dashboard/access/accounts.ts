@@ -1,8 +1,8 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Principal } from '../../auth/authority.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
-import { HttpError } from '../refusal.ts'
-import type { HttpRequester } from './visitor.ts'
+import { HttpError } from '../http-error.ts'
+import type { HttpRequester } from './http-requester.ts'
 
 /** Decides whether the dashboard needs a login, and checks credentials. */
 export interface LoginAuthenticator {

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { ClusterUsers } from './cluster-users.ts'
-import type { HttpRequester } from './visitor.ts'
+import type { HttpRequester } from './http-requester.ts'
 
 const ANN = { accessKey: 'ann', secretKey: 'of-ann' }
 const LOCAL = { address: '127.0.0.1' } as HttpRequester

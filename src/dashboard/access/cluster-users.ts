@@ -3,9 +3,9 @@ import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
-import { HttpError } from '../refusal.ts'
+import { HttpError } from '../http-error.ts'
 import type { LoginAuthenticator } from './accounts.ts'
-import type { HttpRequester } from './visitor.ts'
+import type { HttpRequester } from './http-requester.ts'
 
 /** How often an open session's credentials are checked against the cluster again. */
 const RECHECK_MS = 15_000

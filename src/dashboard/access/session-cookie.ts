@@ -1,5 +1,5 @@
 import type { Headers, WebRequest } from '../exchange.ts'
-import type { HttpRequester } from './visitor.ts'
+import type { HttpRequester } from './http-requester.ts'
 
 /** The cookie name includes the port: browsers share cookies across ports, but each broker has its own sessions. */
 function cookieNameOf({ port, isHttps }: HttpRequester): string {

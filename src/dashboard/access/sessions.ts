@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
-import { HttpError } from '../refusal.ts'
+import { HttpError } from '../http-error.ts'
 
 const SESSIONS_MAX = 1024
 

@@ -1,4 +1,4 @@
-import { statuses } from '../refusal.ts'
+import { statuses } from '../http-error.ts'
 import { count, text, texts, yesOrNo } from './fields.ts'
 
 const result = {

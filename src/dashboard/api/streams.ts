@@ -4,7 +4,7 @@ import { CsvWriter } from '../../admin/output/csv.ts'
 import type { Row } from '../../admin/verb.ts'
 import type { Clock, Timer } from '../../base/host.ts'
 import type { Reply } from '../exchange.ts'
-import { HttpError } from '../refusal.ts'
+import { HttpError } from '../http-error.ts'
 import { NDJSON_TYPE } from './api-request.ts'
 import { PacedReply } from './paced-reply.ts'
 

@@ -1,6 +1,6 @@
 import type { Module } from '../contract/module.ts'
 import { amqpMonitor } from './admin/monitor.ts'
-import { amqpRequests } from './admin/requests/host-requests.ts'
+import { amqpRequests } from './admin/requests/vhost-requests.ts'
 import { amqpManagement } from './amqp091/management/protocol.ts'
 import { importedDigest } from './amqp091/management/state/imported-digest.ts'
 import { amqp } from './amqp091/protocol.ts'

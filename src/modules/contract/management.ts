@@ -1,7 +1,7 @@
 import type { AccessControl } from '../../access/access-control.ts'
 import type { Caller, CallerSource } from '../../access/caller.ts'
 import type { AccountAdmin } from '../../auth/account-admin.ts'
-import type { VhostAccounts } from '../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../auth/vhost-accounts.ts'
 import type { AdminCall } from '../../auth/requests/admin-call.ts'
 import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'

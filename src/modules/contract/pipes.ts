@@ -1,5 +1,5 @@
 import type { Connection, Host } from '../../base/host.ts'
-import { RateLimitedLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { WorkSlices } from '../../base/work-slices.ts'

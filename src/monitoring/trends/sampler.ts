@@ -9,7 +9,7 @@ import { isSystemGroup } from '../../protocol/model/names.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import { logSpaceOf } from '../../store/retention/retention-plan.ts'
 import type { MetricsFeature } from '../metrics-feature.ts'
-import { keyOf, type SampleFacts, type SampleValues, type TrendStore } from './trend-book.ts'
+import { keyOf, type SampleFacts, type SampleValues, type TrendStore } from './trend-store.ts'
 
 /** Measuring sizes may read the disk, so each sample measures only about this many queues, in rotation. */
 const SIZED_QUEUES_MAX = 1000

@@ -12,7 +12,7 @@ import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { PastAlerts } from './past-alerts.ts'
 import { Series } from './series.ts'
-import type { TrendStore } from './trend-book.ts'
+import type { TrendStore } from './trend-store.ts'
 
 const BLOCK_MAGIC = Buffer.from('TMH1')
 const HEAD_BYTES = 13

@@ -6,7 +6,7 @@ import {
 } from '../../auth/requests/declaration.ts'
 import { anyUser, onCluster, unlessVisibleOnly } from '../../auth/requests/rights.ts'
 import type { Clock, Logger } from '../../base/host.ts'
-import { RateLimitedLog } from '../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { encodeTopicList, TopicListWriter } from '../../protocol/body/topic-list.ts'
 import { decodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'

@@ -6,7 +6,7 @@ import { isOutputTooLarge } from '../../base/host/real/optional-codecs.ts'
 import { zstdFrames, zstdWindowBytes } from '../../base/host/real/zstd-frame.ts'
 import { unpooledCopy } from '../../base/own-memory.ts'
 import { requiredCodec } from '../message/message-body.ts'
-import { BatchError } from './batch-fault.ts'
+import { BatchError } from './batch-error.ts'
 import type { BatchCompression } from './batch-layout.ts'
 
 /**

@@ -5,7 +5,7 @@ import { recordWithBody } from '../message/rewrite-record.ts'
 import { compressRecords } from './batch-compression.ts'
 import { BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
 import { crc32c } from './crc32c.ts'
-import { KafkaRecordCursor } from './record-walk.ts'
+import { KafkaRecordCursor } from './kafka-record-cursor.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,

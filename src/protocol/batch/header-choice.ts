@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { int32At } from '../bytes/big-endian.ts'
 import { VarintReader } from '../bytes/varint.ts'
 import { isSystemName, nameHashOf } from './header-names.ts'
-import type { KafkaRecordCursor } from './record-walk.ts'
+import type { KafkaRecordCursor } from './kafka-record-cursor.ts'
 
 /** Only this many final headers of a Kafka record can become properties, so that a position fits into one byte. */
 export const CANDIDATES_MAX = 63

@@ -4,7 +4,7 @@ import type { PropertyScan } from '../message/property-scan.ts'
 import type { RecordDraft } from '../message/record-draft.ts'
 import type { BatchContent } from './batch-content.ts'
 import { BatchAt, BatchFlag } from './batch-layout.ts'
-import { KafkaRecordCursor } from './record-walk.ts'
+import { KafkaRecordCursor } from './kafka-record-cursor.ts'
 import { StoredForm } from './stored-form.ts'
 
 const walk = new KafkaRecordCursor(true)

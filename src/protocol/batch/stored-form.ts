@@ -6,7 +6,7 @@ import { PROPERTIES_BYTES_MAX } from '../message/record-draft.ts'
 import { EXTRAS, ExtrasFlag } from '../message/record-extras.ts'
 import { HeaderChoice, isPlainKey } from './header-choice.ts'
 import { HEADER_ORDER, putOrderMark } from './header-order.ts'
-import type { KafkaRecordCursor } from './record-walk.ts'
+import type { KafkaRecordCursor } from './kafka-record-cursor.ts'
 
 const [NAME_END, SEPARATOR, DIGIT_0] = [1, 2, 48]
 

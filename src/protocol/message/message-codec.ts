@@ -10,7 +10,7 @@ import {
 } from '../bytes/host-address.ts'
 import { parseProperties } from './message-properties.ts'
 import { crcPropertyAt, PROPERTIES_BYTES_MAX, RecordDraft } from './record-draft.ts'
-import { ResponseRecordCursor } from './record-run.ts'
+import { ResponseRecordCursor } from './response-record-cursor.ts'
 import { RecordScan } from './record-scan.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 

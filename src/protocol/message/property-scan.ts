@@ -1,4 +1,4 @@
-import { clearList } from '../../base/empty.ts'
+import { clearList } from '../../base/clear-list.ts'
 import { MqError } from '../../base/errors.ts'
 import { byteAt } from '../bytes/big-endian.ts'
 import { ByteView } from '../bytes/byte-view.ts'

@@ -1,7 +1,7 @@
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
-import { type RecordChecksum, recordChecksumsIn, type Span } from './record-marks.ts'
+import { type RecordChecksum, recordChecksumsIn, type Span } from './record-checksums.ts'
 
 /** The longest log spans that one call can compare: record by record, and by digest. */
 export const RECORD_SPAN_BYTES_MAX = 32 * 1024

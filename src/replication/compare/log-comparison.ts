@@ -1,5 +1,5 @@
 import { type ComparedLog, DIGEST_BYTES_MAX, RECORD_SPAN_BYTES_MAX } from './compared-log.ts'
-import { firstConflict, SEARCH_BYTES_MAX, type Span } from './record-marks.ts'
+import { firstConflict, SEARCH_BYTES_MAX, type Span } from './record-checksums.ts'
 
 /** Pause between two runs of a comparison. */
 export const COMPARE_INTERVAL_MS = 10_000

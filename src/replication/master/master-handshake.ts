@@ -1,5 +1,5 @@
 import type { Random } from '../../base/host.ts'
-import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/slave-commit.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
 import {
   ControlKind,

@@ -13,7 +13,7 @@ import type { Peer } from './links/peer.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import type { Snapshot } from './log/snapshot.ts'
 import { loadSnapshotTables, type RaftTables } from './raft-tables.ts'
-import { syncForSnapshot } from './snapshots.ts'
+import { syncForSnapshot } from './snapshotter.ts'
 import { ticksOf } from './timing.ts'
 
 /** A request without a response is repeated after this time. */

@@ -6,7 +6,7 @@ import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
-import type { SourceReplica } from './sources.ts'
+import type { SourceReplica } from './source-replicas.ts'
 
 const CATCH_UP_MS = 5000
 

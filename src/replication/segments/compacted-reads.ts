@@ -9,7 +9,7 @@ import {
   type RecordSource,
 } from '../../store/copy/record-source.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
-import { mergedRecords } from './joined-records.ts'
+import { mergedRecords } from './merged-records.ts'
 
 type Reader = RecordSource['read']
 

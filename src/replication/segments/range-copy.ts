@@ -11,7 +11,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { isUndecided, type QueueRange, UNDECIDED } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { CompactedReads } from './compacted-reads.ts'
-import type { SourceReplicas } from './sources.ts'
+import type { SourceReplicas } from './source-replicas.ts'
 
 /** Copied records are committed after about this many bytes, which bounds the work that a crash repeats. */
 const COMMIT_BYTES = 48 * 1024 * 1024

@@ -11,8 +11,8 @@ import { backfill } from './backfill.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
 import { serveRecords } from './record-calls.ts'
 import { ASK_AGAIN_MS, awaitedReplicasText, type RepairParts } from './repair-parts.ts'
-import { serveFreeSpace } from './room-call.ts'
-import { type Calls, SourceReplicas } from './sources.ts'
+import { serveFreeSpace } from './free-space-call.ts'
+import { type Calls, SourceReplicas } from './source-replicas.ts'
 
 const ROUND_MS = 500
 

@@ -14,7 +14,7 @@ import { storeBytesOf } from '../segments/copy-start.ts'
 import type { HaIdentity, KnownReplicas, LogBounds, Refusal } from '../stream/handshake.ts'
 import { MasterComparison } from './master-comparison.ts'
 import { MasterLink } from './master-link.ts'
-import { RocketmqHandshake } from './plain-start.ts'
+import { RocketmqHandshake } from './rocketmq-handshake.ts'
 import { SlaveHandshake } from './slave-handshake.ts'
 import { SlicedConfirms } from './sliced-confirms.ts'
 

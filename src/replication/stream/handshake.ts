@@ -10,7 +10,7 @@ import {
   readGroupFeatures,
   releaseIn,
 } from '../../protocol/model/group-features.ts'
-import type { SlaveCommit } from '../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../protocol/model/slave-commit.ts'
 import { type Epoch, readEpochs } from '../epochs.ts'
 import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
 

@@ -9,7 +9,7 @@ import {
   parseLockOwner,
   parseOwnerInfo,
 } from '../../base/host/lock/lock-owner.ts'
-import type { LockEnvironment } from '../../base/host/lock/lock-world.ts'
+import type { LockEnvironment } from '../../base/host/lock/lock-environment.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import type { SetAsideMessage } from '../../admin/store-tool.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
-import { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, File, Host } from '../../base/host.ts'
 import { messagesOf } from '../../protocol/batch/batch-messages.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'

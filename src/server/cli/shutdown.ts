@@ -1,6 +1,6 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
-import type { LockEnvironment } from '../../base/host/lock/lock-world.ts'
-import { RealLockEnvironment } from '../../base/host/real/real-lock-world.ts'
+import type { LockEnvironment } from '../../base/host/lock/lock-environment.ts'
+import { RealLockEnvironment } from '../../base/host/real/real-lock-environment.ts'
 import { type RecordedServer, recordsDirOf, type ServerPart, ServerRecords } from './server-records.ts'
 
 /** How long to wait for a server to exit. It exits by itself after 10 s, or a Raft leader after `raftLingerMs` more. */

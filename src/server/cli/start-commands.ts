@@ -1,6 +1,6 @@
 import { Argument, type Command, Option } from 'commander'
 import { environmentName, flagName } from '../config/config.ts'
-import { refuseMisspelt, refuseUnsupported, withCurrentNames } from '../config/foreign-settings.ts'
+import { refuseMisspelt, refuseUnsupported, withCurrentNames } from '../config/unsupported-settings.ts'
 import {
   isSettingName,
   mainSettings,

@@ -14,7 +14,7 @@ import { REPLACEMENT_CHAR, SAVE_AS_UTF8 } from '../../base/written/text.ts'
 import type { SettingTable } from '../../modules/contract/protocol.ts'
 import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
-import { currentNameOf, refuseMisspelt, refuseUnsupported, suggestSetting } from './foreign-settings.ts'
+import { currentNameOf, refuseMisspelt, refuseUnsupported, suggestSetting } from './unsupported-settings.ts'
 import { isKubernetesVariable } from './kubernetes-variables.ts'
 import {
   type Config,

@@ -15,7 +15,7 @@ import {
 import { modules } from '../modules.ts'
 import { protocolsOf } from '../protocols.ts'
 import type { SettingSource } from './config.ts'
-import { refuseMisspelt, refuseUnsupported } from './foreign-settings.ts'
+import { refuseMisspelt, refuseUnsupported } from './unsupported-settings.ts'
 import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, namesOf, type SettingName, settingOf, settingsWith } from './settings.ts'
 import type { BrokerRole } from './stored-role.ts'

@@ -1,9 +1,9 @@
 import type { YamlValue } from '../../admin/formats/yaml/yaml-value.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
-import { readUserFile } from '../../base/host/real/written-file.ts'
+import { readUserFile } from '../../base/host/real/user-file.ts'
 import { hasLoneBackslash } from '../../base/written/odd-text.ts'
 import { decodeUserText, LineIndex, type UserFile } from '../../base/written/text.ts'
-import { currentNameOf, withCurrentNames } from './foreign-settings.ts'
+import { currentNameOf, withCurrentNames } from './unsupported-settings.ts'
 import { isSettingName, settingOf } from './settings.ts'
 
 /** A parsed settings file, with its values as text by setting name. */

@@ -8,7 +8,7 @@ import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { maybeSecret } from '../../protocol/model/unused-settings.ts'
 import { testHost } from '../../store/test-kit/test-store.ts'
-import { suggestSetting } from './foreign-settings.ts'
+import { suggestSetting } from './unsupported-settings.ts'
 import { loadConfig } from './load-config.ts'
 import type { Config } from './settings.ts'
 

@@ -1,4 +1,4 @@
-import type { AccessRules } from '../../dashboard/access/visitor.ts'
+import type { AccessRules } from '../../dashboard/access/http-requester.ts'
 import { configuredHost } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 

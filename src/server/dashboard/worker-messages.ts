@@ -2,7 +2,7 @@ import type { NetSecurity } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { ApiRequest } from '../../dashboard/api/api-request.ts'
 import type { Headers } from '../../dashboard/exchange.ts'
-import type { HttpErrorKind } from '../../dashboard/refusal.ts'
+import type { HttpErrorKind } from '../../dashboard/http-error.ts'
 
 /** How the dashboard worker connects to the cluster. Sent with each call, as certificates and ports can change. */
 export interface ClusterAccess {

@@ -4,7 +4,7 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import type { ApiRequest, Caller } from '../../dashboard/api/api-request.ts'
 import type { CallRunner } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
-import { HttpError } from '../../dashboard/refusal.ts'
+import { HttpError } from '../../dashboard/http-error.ts'
 import type { ClusterAccess, FromWorker, ToWorker, WorkerStart } from './worker-messages.ts'
 
 /** The worker thread is stopped after this time without calls, to free its memory. */

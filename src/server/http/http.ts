@@ -1,6 +1,6 @@
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Endpoint } from '../../base/host.ts'
-import { ScrapeResponses } from '../../monitoring/scrapers.ts'
+import { ScrapeResponses } from '../../monitoring/scrape-responses.ts'
 import type { PortUse } from '../config/listening.ts'
 import { openHttpPort } from './http-port.ts'
 import { type HttpRouteState, respond } from './routes.ts'

@@ -9,7 +9,7 @@ import {
   type MetricsSource,
   metricsChunks,
 } from '../../monitoring/metrics-page.ts'
-import type { ScrapeResponses } from '../../monitoring/scrapers.ts'
+import type { ScrapeResponses } from '../../monitoring/scrape-responses.ts'
 import { loadProblem, syncProblem } from '../../monitoring/sync-problem.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 

@@ -5,7 +5,7 @@ import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
 import { protocols } from '../protocols.ts'
-import type { InstallationCheck } from './examination.ts'
+import type { InstallationCheck } from './installation-check.ts'
 
 const EXPOSE_SERVER_ADVICE =
   'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open'

@@ -5,14 +5,14 @@ import { isLoopback } from '../../base/written/address.ts'
 import { bindSettingOf } from '../../modules/contract/protocol.ts'
 import { isNamesrvSetting } from '../../nameserver/namesrv-config.ts'
 import { readConfig } from '../config/config.ts'
-import { suggestSetting } from '../config/foreign-settings.ts'
+import { suggestSetting } from '../config/unsupported-settings.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { loadConfig } from '../config/load-config.ts'
 import { isSettingName } from '../config/settings.ts'
 import type { SettingsFile } from '../config/settings-file.ts'
 import { protocols } from '../protocols.ts'
-import type { InstallationCheck } from './examination.ts'
+import type { InstallationCheck } from './installation-check.ts'
 
 /** Keys that identify the settings file of a RocketMQ program that TernMQ lacks, each with advice. */
 const unsupportedPrograms = [

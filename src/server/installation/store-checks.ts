@@ -17,7 +17,7 @@ import { type Config, settings } from '../config/settings.ts'
 import { holdsMessages, innerStores } from '../system/store-contents.ts'
 import { configForFolder } from '../system/store-places.ts'
 import { checkForLogAtHome } from '../system/stored-shards.ts'
-import type { InstallationCheck } from './examination.ts'
+import type { InstallationCheck } from './installation-check.ts'
 
 /**
  * Checks the location, lock and format of the store that RocketMQ uses with these settings.

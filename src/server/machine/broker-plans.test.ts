@@ -4,7 +4,7 @@ import { endpointText } from '../../base/written/address.ts'
 import { otherListeners } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
 import { type BrokerPlan, brokerPlans } from './broker-plans.ts'
-import { type BrokerCounts, commandLineMembers } from './given-members.ts'
+import { type BrokerCounts, commandLineMembers } from './command-line-members.ts'
 import { withLocalPeers } from './peer-lists.ts'
 import { configOf } from './test-kit/test-machine.ts'
 

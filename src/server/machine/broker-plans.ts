@@ -4,7 +4,7 @@ import { PORT_DISTANCE } from '../../protocol/catalogue/machines.ts'
 import type { Config } from '../config/settings.ts'
 import { configForFolder } from '../system/store-places.ts'
 import type { BrokerUpdate } from '../system/supervisor-messages.ts'
-import { addressInSlot } from './given-members.ts'
+import { addressInSlot } from './command-line-members.ts'
 import { type MachineMember, type MachineState, memberKeyOf } from './machine-state.ts'
 import { isReplica, withDistinctRanks } from './member-places.ts'
 import {

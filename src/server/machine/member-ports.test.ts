@@ -4,7 +4,7 @@ import { RealNet } from '../../base/host/real/real-net.ts'
 import { RealRandom } from '../../base/host/real/real-random.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
-import { commandLineMembers } from './given-members.ts'
+import { commandLineMembers } from './command-line-members.ts'
 import { MemberPorts } from './member-ports.ts'
 import { configOf, log } from './test-kit/test-machine.ts'
 

@@ -10,7 +10,7 @@ import { PORT_DISTANCE } from '../../protocol/catalogue/machines.ts'
 import { otherListeners, reservedUseOf } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
 import { protocols } from '../protocols.ts'
-import { addressInSlot } from './given-members.ts'
+import { addressInSlot } from './command-line-members.ts'
 import type { MachineMember, MachineState } from './machine-state.ts'
 import { isReplica } from './member-places.ts'
 

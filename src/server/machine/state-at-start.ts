@@ -8,7 +8,7 @@ import type { Config } from '../config/settings.ts'
 import { isBlank } from '../system/store-contents.ts'
 import { replicaCount, replicasToStart } from '../system/stored-replicas.ts'
 import { shardCount, shardsToStart } from '../system/stored-shards.ts'
-import { commandLineMembers } from './given-members.ts'
+import { commandLineMembers } from './command-line-members.ts'
 import { isInProcess, type MachineMember, type MachineState, memberKeyOf } from './machine-state.ts'
 import { type IsFolderEmpty, isReplica, withNewMembers } from './member-places.ts'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { brokerPlans } from './broker-plans.ts'
-import { commandLineMembers } from './given-members.ts'
+import { commandLineMembers } from './command-line-members.ts'
 import { Supervisor } from './supervisor.ts'
 import { configOf, log } from './test-kit/test-machine.ts'
 

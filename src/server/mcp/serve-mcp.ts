@@ -7,7 +7,7 @@ import { DIALECTS } from '../dialects.ts'
 import { apiVerbs, loadModuleTools } from '../offers.ts'
 import type { McpSettings } from './mcp-settings.ts'
 import { serveHttp } from './serve-http.ts'
-import type { McpContext } from './serving.ts'
+import type { McpContext } from './mcp-context.ts'
 import { serveStandardStreams } from './standard-streams.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { clearList } from '../../base/empty.ts'
+import { clearList } from '../../base/clear-list.ts'
 import { errnoOf, isDiskFull, isOutOfFiles, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'

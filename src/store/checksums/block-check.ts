@@ -7,7 +7,7 @@ import { CHECKSUM_BLOCK_BYTES, type ChecksumVerdict, type ReadCheck } from '../f
 import { changedBytes } from './changed-byte.ts'
 import { joinedCrc } from './joined-crc.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
-import type { ChecksumTable } from './sum-table.ts'
+import type { ChecksumTable } from './checksum-table.ts'
 
 /** Size of a record's header up to and including the store time. A rewritten log differs in these bytes. */
 const RECORD_HEAD_BYTES = 80

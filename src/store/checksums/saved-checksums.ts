@@ -4,7 +4,7 @@ import { DAMAGE_FILE } from '../commit-log/damage-file.ts'
 import type { LogBytes } from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { BlockCheck, type CheckedStore, withReadFunction } from './block-check.ts'
-import { CHECKSUMS_FOLDER, ChecksumTable } from './sum-table.ts'
+import { CHECKSUMS_FOLDER, ChecksumTable } from './checksum-table.ts'
 
 /** Returns a checksum verifier for a log, for tools that do not open the store. */
 export function savedChecksums(

@@ -1,6 +1,6 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
-import type { SyncReadPolicy } from '../files/quick-reads.ts'
+import type { SyncReadPolicy } from '../files/sync-read-policy.ts'
 import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { CommitLog } from './commit-log.ts'

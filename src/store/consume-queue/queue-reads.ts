@@ -4,7 +4,7 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
 import { GROUP_ENTRIES, groupEnd, groupStart } from '../files/entry-checksums.ts'
-import type { SyncReadPolicy } from '../files/quick-reads.ts'
+import type { SyncReadPolicy } from '../files/sync-read-policy.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
 import { countPlainEntries, isNumbered } from './entry-slots.ts'
 import {

@@ -1,7 +1,7 @@
 import { lowestOf } from '../../base/lists.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import { lastValidRecord } from '../commit-log/whole-records.ts'
-import { strictWalk } from '../damage/needed-walk.ts'
+import { strictWalk } from '../damage/strict-walk.ts'
 import { RecordTraces } from '../damage/record-traces.ts'
 import type { Range } from '../files/range-set.ts'
 import type { MessageStore } from '../message-store.ts'

@@ -1,5 +1,5 @@
 import { errnoOf, isOutOfFiles, MqError } from '../../base/errors.ts'
-import type { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
+import type { LossTolerantDisk } from '../../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { type FileFolders, isSequenceFileName } from './file-folders.ts'
 import { sizeOfFiles } from './file-size.ts'

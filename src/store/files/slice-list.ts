@@ -1,4 +1,4 @@
-import { clearList } from '../../base/empty.ts'
+import { clearList } from '../../base/clear-list.ts'
 import { rangeOf } from '../../protocol/bytes/byte-view.ts'
 
 /** Size of the reused buffer for joining slices. A larger copy gets a temporary buffer. */

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { Inflater } from '../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../protocol/batch/batch-layout.ts'
 import { HeaderChoice, isPlainKey } from '../../protocol/batch/header-choice.ts'
-import { KafkaRecordCursor } from '../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../protocol/batch/kafka-record-cursor.ts'
 import {
   batchCompressionOf,
   INDEXED,

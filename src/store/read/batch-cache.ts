@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { decompressRecordsAsync } from '../../protocol/batch/batch-compression.ts'
-import { BatchError } from '../../protocol/batch/batch-fault.ts'
+import { BatchError } from '../../protocol/batch/batch-error.ts'
 import { BatchAt } from '../../protocol/batch/batch-layout.ts'
 import { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import {

@@ -3,7 +3,7 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { strictWalk } from '../damage/needed-walk.ts'
+import { strictWalk } from '../damage/strict-walk.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
 

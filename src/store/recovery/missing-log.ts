@@ -1,7 +1,7 @@
 import type { Disk } from '../../base/host.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { withReadFunction } from '../checksums/block-check.ts'
-import { CHECKSUMS_FOLDER } from '../checksums/sum-table.ts'
+import { CHECKSUMS_FOLDER } from '../checksums/checksum-table.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import {

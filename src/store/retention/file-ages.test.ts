@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { SavedClockState } from './ages-note.ts'
+import type { SavedClockState } from './saved-clock-state.ts'
 import { FileAges } from './file-ages.ts'
 
 const MINUTE_MS = 60_000

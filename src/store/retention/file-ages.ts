@@ -1,4 +1,4 @@
-import type { SavedClockState } from './ages-note.ts'
+import type { SavedClockState } from './saved-clock-state.ts'
 
 const DAY_MS = 24 * 3_600_000
 

@@ -9,7 +9,7 @@ import { SEGMENTS } from '../segments/segment-files.ts'
 import { spaceOf } from '../segments/segment-space.ts'
 import { DeadTraces } from './dead-traces.ts'
 import { FileSorter, type SortedStore } from './file-sorter.ts'
-import type { RetentionRules } from './keeper.ts'
+import type { RetentionRules } from './retention-rules.ts'
 import {
   bytesBelow,
   type DiskPressure,

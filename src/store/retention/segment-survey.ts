@@ -5,7 +5,7 @@ import type { Run, Segment } from '../segments/run.ts'
 import type { Segments } from '../segments/segments.ts'
 import { liveBytesOf } from '../sizes/live-bytes.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
-import type { RetentionSnapshot } from './keeper.ts'
+import type { RetentionSnapshot } from './retention-rules.ts'
 
 /** The result of applying the retention rules to all segments: what is live and what is dead. */
 export interface SegmentSurvey {

@@ -1,7 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { SortedStore } from './file-sorter.ts'
-import type { RetentionRules, RetentionSnapshot } from './keeper.ts'
+import type { RetentionRules, RetentionSnapshot } from './retention-rules.ts'
 import type { DiskPressure } from './reclaim-plan.ts'
 import { logSpaceOf, reservedMsOf } from './retention-plan.ts'
 

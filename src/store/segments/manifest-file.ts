@@ -4,7 +4,7 @@ import { replaceWithoutBackupSync } from '../../base/lone-file.ts'
 import { readOrEmptyIfDamaged } from '../../base/twin.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
 import type { Manifest } from './manifest.ts'
-import { decodeJsonFrame, encodeJsonFrame } from './sealed-json.ts'
+import { decodeJsonFrame, encodeJsonFrame } from './json-frame.ts'
 import { MANIFEST_FOLDER } from './segment-files.ts'
 
 const FILE_BYTES_MIN = 4096

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { firstFew } from '../../base/written/first-few.ts'

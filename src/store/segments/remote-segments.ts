@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { File, Logger, Random } from '../../base/host.ts'
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import { writeFully } from './file-writes.ts'
 import { entryOf, type ManifestEntry, segmentOf } from './manifest.ts'
 import type { ObjectReader } from './remote-pieces.ts'

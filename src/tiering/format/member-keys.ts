@@ -1,5 +1,5 @@
 import type { Bucket } from '../../base/bucket.ts'
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import { readDirectory } from './manifest-log.ts'
 import { spareKeysOf } from './spares.ts'

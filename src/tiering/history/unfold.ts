@@ -1,6 +1,6 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { groupedBy, pushAll } from '../../base/lists.ts'
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
 import { byDirectory, entryOf, type ManifestEntry, segmentOf } from '../../store/segments/manifest.ts'
 import { memberRunsOf } from '../../store/segments/member-runs.ts'

@@ -7,7 +7,7 @@ import { writeFully } from '../../store/segments/file-writes.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import { memberRunsOf } from '../../store/segments/member-runs.ts'
 import type { Run, Segment, VolumeMember, WrittenRun } from '../../store/segments/run.ts'
-import { encodeJsonFrame } from '../../store/segments/sealed-json.ts'
+import { encodeJsonFrame } from '../../store/segments/json-frame.ts'
 import { directoryOf, type SegmentDirectory } from '../../store/segments/segment-directory.ts'
 import { logEndOf } from '../../store/segments/segment-files.ts'
 import {

@@ -11,7 +11,7 @@ import type { LoadedManifest, SnapshotBase } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
 import { ObjectWriter } from '../upload/object-writer.ts'
 import { probeBucket } from './probe.ts'
-import { SavedTierIdentity } from './seat.ts'
+import { SavedTierIdentity } from './saved-tier-identity.ts'
 import { archiveEndOf, CLAIM_REFUSALS, evaluateClaim } from './verdict.ts'
 
 interface BucketOwnershipParts {

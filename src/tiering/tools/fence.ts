@@ -10,7 +10,7 @@ import {
   type LoadedManifest,
   type TierManifest,
 } from '../format/tier-manifest.ts'
-import { SavedTierIdentity } from '../owner/seat.ts'
+import { SavedTierIdentity } from '../owner/saved-tier-identity.ts'
 import { ObjectWriter } from '../upload/object-writer.ts'
 import { type ManifestSurvey, objectSizesIn, surveyManifests } from './survey.ts'
 

@@ -1,4 +1,4 @@
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { LogBytes } from '../../store/commit-log/whole-records.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
@@ -6,7 +6,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { LogPiece } from '../format/tier-manifest.ts'
 import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
-import { LocalTopicFilter, omitsUploadableTopic } from './withholding.ts'
+import { LocalTopicFilter, omitsUploadableTopic } from './local-topic-filter.ts'
 
 const PIECE_BYTES = 32 * 1024 * 1024
 /** Pieces below this size, which a slow log leaves in each round, are uploaded again as one when there are many. */

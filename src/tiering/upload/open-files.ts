@@ -1,4 +1,4 @@
-import { LossTolerantDisk } from '../../base/host/worn/worn-disk.ts'
+import { LossTolerantDisk } from '../../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import type { FilePart } from './object-writer.ts'

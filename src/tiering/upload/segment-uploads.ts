@@ -1,6 +1,6 @@
 import type { Disk } from '../../base/host.ts'
-import { mapConcurrently } from '../../base/side-by-side.ts'
-import type { RetentionSnapshot } from '../../store/retention/keeper.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
+import type { RetentionSnapshot } from '../../store/retention/retention-rules.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import type { SegmentCopy } from '../format/tier-manifest.ts'

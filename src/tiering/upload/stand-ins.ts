@@ -12,7 +12,7 @@ import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
 import type { SegmentCopy, SnapshotBase } from '../format/tier-manifest.ts'
 import type { SegmentUploads } from './segment-uploads.ts'
-import { LocalTopicFilter, omitsUploadableTopic } from './withholding.ts'
+import { LocalTopicFilter, omitsUploadableTopic } from './local-topic-filter.ts'
 
 interface StandIn {
   readonly files: readonly { readonly segment: Segment; readonly copy: SegmentCopy }[]

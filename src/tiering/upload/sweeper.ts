@@ -1,7 +1,7 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { mapConcurrently } from '../../base/side-by-side.ts'
+import { mapConcurrently } from '../../base/map-concurrently.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import { VolumeMemberKeys } from '../format/member-keys.ts'
 import { spareKeyOf, spareKeysOf, writeMissingSpares } from '../format/spares.ts'

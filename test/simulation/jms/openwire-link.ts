@@ -4,7 +4,7 @@ import { KEEP_ALIVE, type MESSAGE, PRODUCER_INFO } from '#ternmq/modules/amqp/op
 import { encodeMap } from '#ternmq/modules/amqp/openwire/codec/primitives.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/modules/amqp/openwire/gateway-code.ts'
-import type { JmsValue } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
+import type { JmsValue } from '#ternmq/modules/amqp/model/jms-message/jms-value.ts'
 import { type Given, TestOpenWireClient } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
 import { Link, LinkLost, RESPONSE_MS_MAX, withConnection } from '../queues/link.ts'
 import type { Use } from '../queues/stage.ts'

@@ -1,7 +1,7 @@
 import { JOURNAL_QUEUE_ID } from '#ternmq/broker/queues/journal/queue-topic.ts'
 import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
 import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
-import { SEQUENCES_KIND } from '#ternmq/modules/amqp/model/jms/producer-marks.ts'
+import { SEQUENCES_KIND } from '#ternmq/modules/amqp/model/jms/producer-sequences.ts'
 import { JOURNAL_KINDS } from '#ternmq/modules/mqtt/model/state/parts.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import type { TopicQueue } from '#ternmq/protocol/model/topic-queue.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Client } from '#ternmq/client/index.ts'
-import { encodeRecoverGroupRequest } from '#ternmq/protocol/body/recovery-order.ts'
+import { encodeRecoverGroupRequest } from '#ternmq/protocol/body/recover-group-request.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { exclusionOf } from '#ternmq/replication/exclusion.ts'
 import { copyFolder } from '../../harness/raft-member.ts'

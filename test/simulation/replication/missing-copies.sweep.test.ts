@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RocketmqSlaveCheck } from '#ternmq/cluster/master-slave/rocketmq-copies.ts'
+import { RocketmqSlaveCheck } from '#ternmq/cluster/master-slave/rocketmq-slave-check.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'

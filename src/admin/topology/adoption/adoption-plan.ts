@@ -6,7 +6,7 @@ import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
 import type { VerbContext } from '../../verb.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
-import { type ClusterGroups, joinedLeaders } from './census.ts'
+import { type ClusterGroups, joinedLeaders } from './cluster-groups.ts'
 import {
   type Difference,
   differencesOf,

@@ -1,7 +1,7 @@
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { WAITS_FOR_CATALOGUE } from '../../../protocol/catalogue/status.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
-import { type ClusterGroups, joinedLeaders, requireJoined } from './census.ts'
+import { type ClusterGroups, joinedLeaders, requireJoined } from './cluster-groups.ts'
 
 /** The plan for which catalogue copy a cluster continues with after its keeper group was lost or restored. */
 export interface CatalogueRecovery {

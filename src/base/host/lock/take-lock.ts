@@ -3,7 +3,7 @@ import type { DiskLock, LogFolder } from '../../host.ts'
 import { LogLockedError } from '../../log-locked-error.ts'
 import { HeldLock, type LockRequest } from './held-lock.ts'
 import { describeOwner, type LockOwner, type OwnerInfo, parseLockOwner } from './lock-owner.ts'
-import type { LockEnvironment } from './lock-world.ts'
+import type { LockEnvironment } from './lock-environment.ts'
 import { heartbeatPathOf, LOG_LOCK_DIR, readOwnerInfo, rootDirOf, socketPathOf } from './owner-files.ts'
 
 /** Attempts before giving up because other processes were faster. */

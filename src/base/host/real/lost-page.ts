@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { errnoOf } from '../../errors.ts'
 import { PAGE_BYTES } from '../../host.ts'
-import { type IoSteps, runAsync, runBlocking, syncOrAsync } from '../waits.ts'
+import { type IoSteps, runAsync, runBlocking, syncOrAsync } from '../io-steps.ts'
 import { alignedBuffer, prefaulted } from '../zero-tail.ts'
 import { DEVICE_ERRORS } from './device-bytes.ts'
 

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { basename, dirname } from 'node:path'
 import { errnoOf } from '../../errors.ts'
-import type { OwnerState } from '../lock/lock-world.ts'
+import type { OwnerState } from '../lock/lock-environment.ts'
 
 /** Maximum length of a socket path. `unix(7)`: 108 bytes on Linux, 104 on macOS, with the terminating zero. */
 const PATH_BYTES_MAX = 103

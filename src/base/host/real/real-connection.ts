@@ -11,7 +11,7 @@ import {
 } from '../../host.ts'
 import { PacedWork } from '../../paced-work.ts'
 import { STEPS_PER_CLOCK_READ } from '../../work-slices.ts'
-import { READ_BYTES, type SharedBufferReads } from './lent-reads.ts'
+import { READ_BYTES, type SharedBufferReads } from './shared-buffer-reads.ts'
 import { RealClock } from './real-clock.ts'
 import { endsOf, type SocketEnds } from './socket-ends.ts'
 

@@ -3,7 +3,7 @@ import { basename, dirname } from 'node:path'
 import { MqError } from '../../errors.ts'
 import type { DiskLock, LogFolder, Logger } from '../../host.ts'
 import { checkUnlocked, takeLock, takeLockSync } from '../lock/take-lock.ts'
-import { RealLockEnvironment } from './real-lock-world.ts'
+import { RealLockEnvironment } from './real-lock-environment.ts'
 import { withSlashes } from './slashes.ts'
 
 /** Real paths of the lock files held by this process. */

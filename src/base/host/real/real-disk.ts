@@ -15,7 +15,7 @@ import { makeDirs } from './make-dirs.ts'
 import { mountOf } from './mount-table.ts'
 import { checkFileUnlocked, lockFile, lockFileSync } from './real-disk-lock.ts'
 import { withSlashes } from './slashes.ts'
-import { SyncLimiter } from './sync-gate.ts'
+import { SyncLimiter } from './sync-limiter.ts'
 
 const { O_CREAT, O_DIRECTORY, O_RDONLY, O_RDWR } = fs.constants
 

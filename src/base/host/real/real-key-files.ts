@@ -2,7 +2,7 @@ import { statSync } from 'node:fs'
 import { messageOf } from '../../errors.ts'
 import type { KeyFiles } from '../../key-files.ts'
 import { secureContextOf } from './tls-credentials.ts'
-import { readUserFile } from './written-file.ts'
+import { readUserFile } from './user-file.ts'
 
 /** Returns access to the certificate and key files on this machine. */
 export function keyFiles(platform: string = process.platform): KeyFiles {

@@ -6,7 +6,7 @@ import { type DirectoryNode, FileNode, FileTree, type LetterCase, namesOf } from
 import { MemoryDisk, type MemoryFile } from './memory-disk.ts'
 import { PAGE_BYTES } from './page-image.ts'
 import { randomBelow } from './random-range.ts'
-import { type NameEdit, type PowerLossOutcome, UnsyncedChanges } from './unsynced.ts'
+import { type NameEdit, type PowerLossOutcome, UnsyncedChanges } from './unsynced-changes.ts'
 
 /**
  * What happens to data whose datasync has failed. The kernel treats it as clean, so no later

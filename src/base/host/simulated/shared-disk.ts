@@ -6,7 +6,7 @@ import {
   type OpenResources,
   SimulatedLockEnvironment,
   type SimulatedProcess,
-} from './simulated-lock-world.ts'
+} from './simulated-lock-environment.ts'
 
 /** Open files of all processes that share a tree. */
 const openResourcesByTree = new WeakMap<FileTree, OpenResources>()

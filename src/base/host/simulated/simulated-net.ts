@@ -1,6 +1,6 @@
 import { MqError } from '../../errors.ts'
 import type { Clock, Connection, Endpoint, Listener, Net, NetSecurity, Random } from '../../host.ts'
-import { connectAbortedError } from '../connect-ended.ts'
+import { connectAbortedError } from '../connect-aborted.ts'
 import { randomBelow, randomFraction } from './random-range.ts'
 import { type NetworkLink, RETRY_MS, SimulatedConnection } from './simulated-connection.ts'
 import { handshake } from './simulated-tls.ts'

@@ -1,4 +1,4 @@
-import { LinkedList, ListNode } from '../../../base/chain.ts'
+import { LinkedList, ListNode } from '../../../base/linked-list.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import type { Receiver } from '../model/receiver.ts'
 

@@ -1,4 +1,4 @@
-import { type IdRanges, NO_ID, pushRange } from '../model/runs.ts'
+import { type IdRanges, NO_ID, pushRange } from '../model/id-ranges.ts'
 
 export const PREFETCHED_RANGES = 128
 

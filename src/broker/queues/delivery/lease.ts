@@ -1,6 +1,6 @@
 import type { DeadLetterReason } from '../model/queue-rules.ts'
 import type { Delivery, Receiver } from '../model/receiver.ts'
-import type { MessageGroup } from './groups.ts'
+import type { MessageGroup } from './message-groups.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
 export type Outcome = 'acked' | 'released' | 'flagged' | 'returned' | 'requeued' | 'rejected'

@@ -6,7 +6,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import { MessageLookup } from '../journal/message-lookup.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
-import type { ReadyQueues } from './agenda.ts'
+import type { ReadyQueues } from './ready-queues.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
 /** Limit of parallel loads. More would evict each other from the caches. */

@@ -4,7 +4,7 @@ import { IdBits } from '../model/id-bits.ts'
 import type { MessageList } from '../model/queue.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import { type Receiver, redeliveriesOf } from '../model/receiver.ts'
-import { type IdRanges, NO_ID, subtractRanges, unionOf } from '../model/runs.ts'
+import { type IdRanges, NO_ID, subtractRanges, unionOf } from '../model/id-ranges.ts'
 import { Cursor, PREFETCHED_RANGES, SKIPPED_MAX } from './cursor.ts'
 import { RequeuedMessages, type RequeuePlace } from './requeued.ts'
 

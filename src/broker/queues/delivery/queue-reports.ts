@@ -4,7 +4,7 @@ import type { Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
-import { NO_ID } from '../model/runs.ts'
+import { NO_ID } from '../model/id-ranges.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-cursor.ts'
 

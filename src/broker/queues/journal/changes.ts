@@ -13,7 +13,7 @@ import { malformed, Packer, type Unpacker } from '../model/packing.ts'
 import { type KeptTtl, LIFETIMES, type MessageList, type Queue, type QueueShape } from '../model/queue.ts'
 import type { JournaledState } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
-import type { IdRanges } from '../model/runs.ts'
+import type { IdRanges } from '../model/id-ranges.ts'
 
 const ChangeKind = {
   FACTS: 1,

@@ -2,7 +2,7 @@
 //
 //     length, (queue id, level)*                        only for `salvage`
 //     data, length, (queue id:uint48, data:uint32)*     the usual `queueData`, and the others by ascending id
-import { clearList } from '../../../base/empty.ts'
+import { clearList } from '../../../base/clear-list.ts'
 import { firstIndex } from '../../../base/first-index.ts'
 import { malformed, numberBytes, type Packer, Unpacker } from '../model/packing.ts'
 

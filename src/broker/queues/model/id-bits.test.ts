@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { IdBits } from './id-bits.ts'
-import { NO_ID, rangesOf } from './runs.ts'
+import { NO_ID, rangesOf } from './id-ranges.ts'
 
 describe('IdBits', () => {
   for (const range of [100, 30_000])

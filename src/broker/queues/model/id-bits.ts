@@ -1,5 +1,5 @@
 import { firstIndex } from '../../../base/first-index.ts'
-import { type IdRanges, NO_ID, pushRange } from './runs.ts'
+import { type IdRanges, NO_ID, pushRange } from './id-ranges.ts'
 
 const WORD_BITS = 32
 const CHUNK_LENGTH_MAX = 256

@@ -1,7 +1,7 @@
 // A number has seven bits per byte, the least significant first. A text is its length and UTF-8. An id range is `2 *
 // distance from the previous range + isLong`, followed by its length if it has more than one id.
 import { MqError } from '../../../base/errors.ts'
-import { type IdRanges, pushRange } from './runs.ts'
+import { type IdRanges, pushRange } from './id-ranges.ts'
 
 export const RANGE_BYTES_MAX = 16
 

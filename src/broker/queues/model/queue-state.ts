@@ -1,4 +1,4 @@
-import { ShardedMap } from '../../../base/split-map.ts'
+import { ShardedMap } from '../../../base/sharded-map.ts'
 import { Queue, type QueueShape } from './queue.ts'
 
 /** This many queues with consecutive ids share an array, which is smaller and faster than a map. */

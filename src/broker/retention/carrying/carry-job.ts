@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Random } from '../../../base/host.ts'
 import type { WorkSlices } from '../../../base/work-slices.ts'
-import type { KeyCursor } from '../../../protocol/batch/key-walk.ts'
+import type { KeyCursor } from '../../../protocol/batch/key-cursor.ts'
 import { RecordScan, recordsIn } from '../../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { Producers } from '../../topics/producers/producers.ts'

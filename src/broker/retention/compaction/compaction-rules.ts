@@ -1,5 +1,5 @@
 import type { DiskSpace } from '../../../base/host.ts'
-import type { Urgency } from '../../../store/retention/keeper.ts'
+import type { Urgency } from '../../../store/retention/retention-rules.ts'
 import type { TopicPolicy } from '../topic-policies.ts'
 
 /** Kafka's default of `segment.bytes`. */

@@ -3,7 +3,7 @@ import type { Run } from '../../../store/segments/run.ts'
 import type { TopicPolicies } from '../topic-policies.ts'
 import { compactedRunAnnotation, tombstonesSinceMsOf } from './clean-notes.ts'
 import { haveTombstonesExpired, isCompactionStillValid } from './compaction-rules.ts'
-import type { CompactionPlan } from './due-queues.ts'
+import type { CompactionPlan } from './compaction-planner.ts'
 import { type FilterParts, type FilterRange, QueueFilter } from './queue-filter.ts'
 import type { SegmentOutput } from './segment-output.ts'
 

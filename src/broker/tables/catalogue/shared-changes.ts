@@ -1,6 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Commit, CommitResult, KeyRead } from '../../../protocol/catalogue/commit.ts'
-import { CatalogueDurability, type CatalogueHolder } from './durable-copy.ts'
+import { CatalogueDurability, type CatalogueHolder } from './catalogue-durability.ts'
 import type { ApplyScope, CatalogueEdit } from './section.ts'
 import { SharedDraft } from './shared-draft.ts'
 

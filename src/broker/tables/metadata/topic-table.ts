@@ -14,7 +14,7 @@ import {
   nextDataVersion,
   readDataVersion,
 } from '../../../protocol/model/data-version.ts'
-import type { PartitionLayout } from '../../../protocol/model/layout.ts'
+import type { PartitionLayout } from '../../../protocol/model/partition-layout.ts'
 import {
   checkTopic,
   groupOfTopic,

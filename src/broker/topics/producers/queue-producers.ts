@@ -1,4 +1,4 @@
-import { clearList } from '../../../base/empty.ts'
+import { clearList } from '../../../base/clear-list.ts'
 import type { ProducerBatch } from '../../../protocol/message/producer-mark.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { ReplayedPart } from './mark-replay.ts'

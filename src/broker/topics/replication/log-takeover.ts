@@ -8,9 +8,9 @@ import type { BrokerFeature, ReplicaKind } from '../../tables/lifecycle/broker-f
 import type { LogEnd } from '../../tables/metadata/logged-table.ts'
 import type { StoredTable } from '../../tables/metadata/metadata.ts'
 import { isAfterLoss, type LogEpochs } from '../offsets/log-epochs.ts'
-import { SlaveCommits } from '../offsets/own-commits.ts'
+import { SlaveCommits } from '../offsets/slave-commits.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
-import { CatchUpTracker } from './caught-up.ts'
+import { CatchUpTracker } from './catch-up-tracker.ts'
 import { LOSS_MARK_FILE } from './loss-mark.ts'
 import type { Replication } from './replication.ts'
 

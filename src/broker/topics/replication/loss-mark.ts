@@ -1,7 +1,7 @@
 import type { Disk } from '../../../base/host.ts'
 import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { StoreFile } from '../../../base/store-file.ts'
-import { CAUGHT_UP_FILE } from './caught-up.ts'
+import { CAUGHT_UP_FILE } from './catch-up-tracker.ts'
 
 export const LOSS_MARK_FILE = new StoreFile('ternmq/lost-messages', {
   about: 'left by a rebuild that has found damage, until a broker accepts messages',

@@ -6,7 +6,7 @@ import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { LazyList, mapLazily } from '../../../protocol/json/lazy-json.ts'
-import type { SlaveCommit } from '../../../protocol/model/own-commit.ts'
+import type { SlaveCommit } from '../../../protocol/model/slave-commit.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
@@ -15,7 +15,7 @@ import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
-import { commitOf, type SlaveCommits } from '../offsets/own-commits.ts'
+import { commitOf, type SlaveCommits } from '../offsets/slave-commits.ts'
 import { TIMER_CHECK_FILE } from './timer-rocketmq.ts'
 
 /** Name of a pseudo table that gives slaves the deleted topics and the names of the tables that follow. */

@@ -13,13 +13,13 @@ import {
 import { majorityOf } from '../../../protocol/model/majority.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import { writeExclusion } from '../../../replication/exclusion.ts'
-import type { Handicap } from '../../../replication/raft/fitness.ts'
+import type { Handicap } from '../../../replication/raft/leader-fitness.ts'
 import { groupOf, isOfOtherGroup, type MemberReport } from '../../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../../replication/raft/links/peer.ts'
 import { NO_ROSTER, type Roster, votersOf } from '../../../replication/raft/log/roster.ts'
 import type { ClusterSettings } from '../../cluster-config.ts'
 import type { RaftRegistrationGate } from '../../registration/broker-registration.ts'
-import { LineageFile } from './lineage-note.ts'
+import { LineageFile } from './lineage-file.ts'
 import {
   mayTakeName,
   type NameEvidence,

@@ -4,7 +4,7 @@ import type { FeatureFactory } from '../../../broker/broker.ts'
 import type { MetricsFeature } from '../../../monitoring/metrics-feature.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { queueCensus } from '../model/queue-census.ts'
-import type { QueueReport } from '../model/types/host-reports.ts'
+import type { QueueReport } from '../model/types/vhost-reports.ts'
 import { queueMetrics } from './queue-metrics.ts'
 import { queueReadings } from './queue-readings.ts'
 

@@ -2,7 +2,7 @@ import { counter, gauge, type Metric, singleSample, withDistinctLabels } from '.
 import type { Broker } from '../../../broker/broker.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { LARGEST_MAX } from '../model/queue-census.ts'
-import type { QueueAmounts, QueueReport } from '../model/types/host-reports.ts'
+import type { QueueAmounts, QueueReport } from '../model/types/vhost-reports.ts'
 
 interface Source {
   readonly broker: Broker

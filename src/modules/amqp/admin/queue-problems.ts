@@ -1,7 +1,7 @@
 import { countText } from '../../../admin/output/rows.ts'
 import { ternmq } from '../../../admin/output/shell-words.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
-import type { QueueFigures, QueueReport } from '../model/types/host-reports.ts'
+import type { QueueFigures, QueueReport } from '../model/types/vhost-reports.ts'
 
 export function queueProblems(broker: string, report: QueueReport | undefined): Problem[] {
   if (!report) return []

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { AlertTracker } from '../../../alerts/alert-book.ts'
+import { AlertTracker } from '../../../alerts/alert-tracker.ts'
 import { IgnoredAlerts } from '../../../alerts/ignored-alerts.ts'
 import { messageWith, QueuesFixture } from '../../../broker/test-kit/test-queues.ts'
 import { LARGEST_MAX } from '../model/queue-census.ts'

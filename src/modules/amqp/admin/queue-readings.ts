@@ -8,7 +8,7 @@ import {
   subjectOfQueue,
 } from '../../../protocol/body/alerts.ts'
 import { figuresOf, LARGEST_MAX, queueCensus } from '../model/queue-census.ts'
-import type { QueueFigures } from '../model/types/host-reports.ts'
+import type { QueueFigures } from '../model/types/vhost-reports.ts'
 import { engineProblems, problemsOfQueue, queueCommand, readyCountText } from './queue-problems.ts'
 
 const ENGINE_PROBLEM_KINDS = ['queuesDown', 'blockedPublishers', 'lostMessages'] as const

@@ -4,7 +4,7 @@ import { countText } from '../../../admin/output/rows.ts'
 import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
 import type { ModuleTools } from '../../../admin/verb.ts'
-import type { QueueReport } from '../model/types/host-reports.ts'
+import type { QueueReport } from '../model/types/vhost-reports.ts'
 import { amqpCalls } from './calls.ts'
 import { queueProblems } from './queue-problems.ts'
 

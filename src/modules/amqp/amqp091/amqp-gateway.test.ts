@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { fullPermission, NO_GRANTS } from '../../../auth/host-grants.ts'
+import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
 import { methodFrame } from './codec/methods.ts'
 import { TestAmqp } from './test-kit/test-amqp.ts'

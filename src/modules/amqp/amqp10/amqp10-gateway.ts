@@ -1,5 +1,5 @@
 import type { Gateway } from '../../contract/gateway.ts'
-import type { RelayContext } from '../../contract/passed-clients.ts'
+import type { RelayContext } from '../../contract/proxied-clients.ts'
 import { JmsGateway } from '../jms/jms-gateway.ts'
 import type { JmsParts } from '../jms/model/parts.ts'
 import { Amqp10Connection } from './connection/amqp10-connection.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { GUEST } from '../../../auth/host-accounts.ts'
+import { GUEST } from '../../../auth/vhost-accounts.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { D } from './codec/descriptors.ts'
 import { T } from './codec/type-codes.ts'

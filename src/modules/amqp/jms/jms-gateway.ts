@@ -1,7 +1,7 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
-import type { RelayContext } from '../../contract/passed-clients.ts'
-import { VhostGateway, type VhostGatewayParts } from '../connections/host-gateway.ts'
+import type { RelayContext } from '../../contract/proxied-clients.ts'
+import { VhostGateway, type VhostGatewayParts } from '../connections/vhost-gateway.ts'
 import type { JmsConnection } from './jms-connection.ts'
 import type { JmsParts } from './model/parts.ts'
 

@@ -2,10 +2,10 @@ import { ReportSlices } from '../../../broker/admin/reports/report-page.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
-import { RECOVERED_PREFIX } from '../../../broker/queues/term.ts'
+import { RECOVERED_PREFIX } from '../../../broker/queues/engine-run.ts'
 import { amqpModel } from './amqp-model.ts'
 import { pageOf } from './listing.ts'
-import type { QueueAmounts, QueueFigures, QueueReport } from './types/host-reports.ts'
+import type { QueueAmounts, QueueFigures, QueueReport } from './types/vhost-reports.ts'
 
 /** Only this many of the largest queues get their own metrics, alerts and findings. */
 export const LARGEST_MAX = 1000

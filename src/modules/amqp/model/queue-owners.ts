@@ -1,7 +1,7 @@
-import { MultiMap } from '../../../base/set-table.ts'
+import { MultiMap } from '../../../base/multi-map.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { type Actor, OPERATOR } from './types/clients.ts'
-import { HostError, titleOf } from './types/host-error.ts'
+import { HostError, titleOf } from './types/vhost-error.ts'
 
 /** The owners of exclusive queues. */
 export class QueueOwners {

@@ -4,7 +4,7 @@ import { deflateSync } from 'node:zlib'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import type { Random } from '../../../base/host.ts'
 import type { JmsBody } from '../model/jms-message/content.ts'
-import { JavaNumber, type JmsValue } from '../model/jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../model/jms-message/jms-value.ts'
 import {
   DESTINATION_INFO,
   MESSAGE_PULL,

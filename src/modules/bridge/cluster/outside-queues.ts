@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts'
-import { withTimeout } from '../../../base/in-time.ts'
+import { withTimeout } from '../../../base/with-timeout.ts'
 import { setNewest } from '../../../base/newest.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PlacementCache } from '../../../cluster/placements.ts'

@@ -7,7 +7,7 @@ import { TEST_FORMAT } from '../../amqp/test-kit/test-hosts.ts'
 import { CommittedRecords } from '../../rocketmq/model/import/committed-records.ts'
 import { TestPops } from '../../rocketmq/test-kit/test-pops.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
-import { dueTopicOf } from './topics/host-topics.ts'
+import { dueTopicOf } from './topics/vhost-topics.ts'
 
 const DAY_MS = 86_400_000
 

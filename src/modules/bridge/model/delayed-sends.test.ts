@@ -9,7 +9,7 @@ import { NO_LOCAL_ARGUMENT } from '../../amqp/model/types/jms-format.ts'
 import { ROUTED } from '../../amqp/model/types/outcome.ts'
 import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
 import { STRANGER, TestBridge } from '../test-kit/test-bridge.ts'
-import { dueTopicOf } from './topics/host-topics.ts'
+import { dueTopicOf } from './topics/vhost-topics.ts'
 
 function delayed(body: string, fields: Partial<QueueMessage> = {}): QueueMessage {
   const message = Object.assign(testMessage('', ['q']), { delayMs: 1500 }, fields)

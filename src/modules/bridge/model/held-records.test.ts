@@ -9,7 +9,7 @@ import { testMessage } from '../../amqp/test-kit/test-hosts.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
 import { HELD_RECORDS_FEATURE } from './records/held-records.ts'
 import { bridgeModel } from './topic-bridge.ts'
-import { streamTopicOf } from './topics/host-topics.ts'
+import { streamTopicOf } from './topics/vhost-topics.ts'
 
 const SHARES = Array.from({ length: 21 }, (_, index) => index / 20)
 const STREAM = streamTopicOf('/', 's')

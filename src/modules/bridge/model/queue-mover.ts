@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { GetRequest } from '../../../broker/queues/model/receiver.ts'
 import { declarationOf } from '../../amqp/model/rules/queue-arguments.ts'
-import { invalidRequest, titleOf } from '../../amqp/model/types/host-error.ts'
+import { invalidRequest, titleOf } from '../../amqp/model/types/vhost-error.ts'
 import type { TopicAccess } from './topics/topic-access.ts'
 import type { Destination } from './types/other-groups.ts'
 

@@ -8,7 +8,7 @@ import { type Table, Timestamp } from '../../amqp/model/types/table.ts'
 import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
 import { rocketmqModel } from '../../rocketmq/model/rocketmq-model.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
-import { streamTopicOf } from './topics/host-topics.ts'
+import { streamTopicOf } from './topics/vhost-topics.ts'
 
 const STREAM = { 'x-queue-type': 'stream' }
 const FIRST = { 'x-stream-offset': 'first' }

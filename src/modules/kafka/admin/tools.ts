@@ -1,6 +1,6 @@
 import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
 import type { Report } from '../../../admin/doctor/report.ts'
-import { CONSUMERS_WAIT_TEXT, PENDING_COMMAND } from '../../../admin/groups/held-queues.ts'
+import { CONSUMERS_WAIT_TEXT, PENDING_COMMAND } from '../../../admin/groups/blocked-queues.ts'
 import { kafkaTransactionsAt } from '../../../admin/groups/kafka-transactions.ts'
 import { countText, spanText } from '../../../admin/output/rows.ts'
 import type { ModuleTools } from '../../../admin/verb.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { KafkaRecordCursor } from '../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../protocol/batch/kafka-record-cursor.ts'
 import { StoredForm } from '../../../protocol/batch/stored-form.ts'
 import { parseProperties } from '../../../protocol/message/message-properties.ts'
 import type { StoredMessage } from '../../../protocol/model/dialect.ts'

@@ -9,7 +9,7 @@ import type { KafkaNode, KafkaNodes } from '../../../protocol/model/kafka-nodes.
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { BrokerConfigPort } from '../../contract/management.ts'
 import type { KafkaState } from '../model/kafka-state.ts'
-import type { BatchFormatSettings } from '../model/topic-forms.ts'
+import type { BatchFormatSettings } from '../model/topic-batch-formats.ts'
 import type { AnyApi } from './codec/api.ts'
 
 /** Settings of the gateway. They are read at each use. */

@@ -1,5 +1,5 @@
 import { counter, gauge, type Metric, type Samples, singleSample } from '../../../base/metric.ts'
-import type { CallStats } from './call-notes.ts'
+import type { CallStats } from './call-stats.ts'
 
 interface KafkaMetricsSource {
   readonly connectionCount: number

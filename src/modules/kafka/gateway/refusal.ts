@@ -1,5 +1,5 @@
 import { type ErrorKind, isDiskFull, MqError, messageOf } from '../../../base/errors.ts'
-import { BatchError } from '../../../protocol/batch/batch-fault.ts'
+import { BatchError } from '../../../protocol/batch/batch-error.ts'
 import { ErrorCode } from './codec/error-code.ts'
 
 /** The broker role that a call requires. Clients retry a call only for the error codes of that role. */

@@ -14,12 +14,12 @@ import { KAFKA_CALL, refuseAsFollower } from '../../../protocol/peer/kafka-calls
 import type { GatewayFactory } from '../../contract/gateway.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
 import { kafkaState } from '../model/kafka-state.ts'
-import type { CallStats } from './call-notes.ts'
+import type { CallStats } from './call-stats.ts'
 import type * as GatewayCode from './gateway-code.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
 import { minInsyncWarningOf } from './min-insync.ts'
-import { ignoredSettingsWarningOf, logSettingCaveats } from './setting-notes.ts'
+import { ignoredSettingsWarningOf, logSettingCaveats } from './setting-caveats.ts'
 
 /** The Kafka service of one server process. It loads the gateway code on demand, and creates the gateways. */
 export class KafkaService implements Service {

@@ -2,7 +2,7 @@ import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { KAFKA_GROUPS_MAX } from '../../../protocol/catalogue/kafka-cluster.ts'
-import type { PeerGroups } from './peers.ts'
+import type { PeerGroups } from './peer-groups.ts'
 import { type StampedProducer, stampOf } from './transaction-state.ts'
 
 /** Producer ids per millisecond of clock time. No broker issues so many, so the clock stays ahead of the ids. */

@@ -1,6 +1,6 @@
 import { SHARE_GROUPS } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { IdRanges } from '../../../broker/queues/model/runs.ts'
+import type { IdRanges } from '../../../broker/queues/model/id-ranges.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'

@@ -11,8 +11,8 @@ import {
   slotOwnersOf,
   slotsInTransferOf,
 } from '../../../protocol/catalogue/slots.ts'
-import type { PeerGroups } from './peers.ts'
-import type { SlotState } from './slot-cargo.ts'
+import type { PeerGroups } from './peer-groups.ts'
+import type { SlotState } from './slot-state.ts'
 
 const NOT_SERVED = Number.POSITIVE_INFINITY
 

@@ -6,7 +6,7 @@ import { shuttingDown } from '../../../broker/shutting-down.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
-import type { TopicBatchFormats } from './topic-forms.ts'
+import type { TopicBatchFormats } from './topic-batch-formats.ts'
 
 /** The topics that Kafka clients have used at this broker group. Stored locally, as the keeper group may be down. */
 export class UsedTopics {

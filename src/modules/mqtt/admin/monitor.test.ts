@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { AlertTracker } from '../../../alerts/alert-book.ts'
+import { AlertTracker } from '../../../alerts/alert-tracker.ts'
 import { IgnoredAlerts } from '../../../alerts/ignored-alerts.ts'
 import { SessionsFixture } from '../test-kit/test-sessions.ts'
 import { mqttMonitor } from './monitor.ts'

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import { hashOf } from '../../../base/split-map.ts'
+import { hashOf } from '../../../base/sharded-map.ts'
 import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../base/work-slices.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { NO_KEYS, type QueueMessage } from '../../../broker/queues/model/queue-message.ts'

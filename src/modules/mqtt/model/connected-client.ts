@@ -1,8 +1,8 @@
 import { MqError } from '../../../base/errors.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
-import { SessionSender } from './delivery/outbox.ts'
-import type { PublishPipeline } from './intake.ts'
+import { SessionSender } from './delivery/session-sender.ts'
+import type { PublishPipeline } from './publish-pipeline.ts'
 import type { Session } from './state/session.ts'
 import { PACKET_ID_BYTES } from './state/session-table.ts'
 import type { Subscriptions } from './subscriptions.ts'
@@ -15,7 +15,7 @@ import type {
   SessionLink,
   SubscribeResult,
 } from './types/client.ts'
-import type { Sender } from './types/crossing.ts'
+import type { Sender } from './types/protocol-bridge.ts'
 import { type FilterOptions, packDeliveryFlags, type Qos } from './types/options.ts'
 
 /** A session may have this many unreleased QoS 2 packet ids even when the memory limit is reached. */

@@ -23,7 +23,7 @@ import {
   settingsAccesses,
 } from './methods.ts'
 import { topicOf } from './names.ts'
-import { NonGrpcRequest } from './other-request.ts'
+import { NonGrpcRequest } from './non-grpc-request.ts'
 import { GrpcStatus, quoted, Refusal, statusOf } from './status.ts'
 import { type MethodService, StreamCall } from './stream-call.ts'
 

@@ -1,5 +1,5 @@
 import type { Connection } from '../../../base/host.ts'
-import { RateLimitedLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import { Http2Engine } from '../../../transport/http2/http2-engine.ts'

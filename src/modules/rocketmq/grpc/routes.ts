@@ -1,5 +1,5 @@
 import type { Endpoint } from '../../../base/host.ts'
-import { MultiMap } from '../../../base/set-table.ts'
+import { MultiMap } from '../../../base/multi-map.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { isIpV6 } from '../../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../../protocol/model/permission.ts'

@@ -1,5 +1,5 @@
 import type { HeapEstimators } from '../../../base/heap-budget.ts'
-import { RateLimitedLog } from '../../../base/sparse-log.ts'
+import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { InFlightFeature, InFlightMessages } from '../../../broker/topics/offsets/in-flight-messages.ts'
 import { delayDiversion } from './delay/delay-diversion.ts'

@@ -20,9 +20,9 @@ import { consumeProgressHandlers } from './admin/progress-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
 import { ClientChannels } from './clients/client-channels.ts'
 import { clientHandlers } from './clients/clients.ts'
-import { NewGroupStartOffsets } from './consume/group-starts.ts'
+import { NewGroupStartOffsets } from './consume/new-group-start-offsets.ts'
 import { lockHandlers } from './consume/locks.ts'
-import { PendingEndOffsets } from './consume/start-ends.ts'
+import { PendingEndOffsets } from './consume/pending-end-offsets.ts'
 import { anySenders, bodyOf } from './test-kit/test-request.ts'
 
 const names = (length: number): string[] => Array.from({ length }, (_, index) => `n${index}`)

@@ -2,7 +2,7 @@ import { readFile } from '../../../base/atomic-file.ts'
 import type { Disk } from '../../../base/host.ts'
 import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
-import type { ChecksummedRange } from '../../../store/checksums/summed-range.ts'
+import type { ChecksummedRange } from '../../../store/checksums/checksummed-range.ts'
 import { RAFT_FOLDER, SEAL_FILE } from '../../replica-folder.ts'
 import { crcOf, withRange } from './entry.ts'
 import {

@@ -15,7 +15,7 @@ import type { Clock, Random } from '../../../host.ts'
 import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
 import { fileProblemOf, ignoringErrno, makeFolders, readPart, syncFolder } from './folder-files.ts'
-import { PendingCalls } from './open-calls.ts'
+import { PendingCalls } from './pending-calls.ts'
 import type { LaneWork, PoolLane } from './pool-lane.ts'
 
 /** Folder for incomplete uploads. No key has this name. It is never deleted, so its absence shows a lost mount. */

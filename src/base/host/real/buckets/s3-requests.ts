@@ -9,7 +9,7 @@ import {
 } from '../../../bucket.ts'
 import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
-import { PendingCalls } from './open-calls.ts'
+import { PendingCalls } from './pending-calls.ts'
 import type { Access } from './s3-account.ts'
 import { RequestRetries, type RetryContext } from './s3-attempts.ts'
 import { S3Connections } from './s3-connections.ts'

@@ -1,11 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Disk } from '../../../../base/host.ts'
-import { withTimeout } from '../../../../base/in-time.ts'
+import { withTimeout } from '../../../../base/with-timeout.ts'
 import { CATALOGUE_FEATURE } from '../../../../base/release.ts'
 import { ModuleFixture } from '../../../../modules/test-kit/module-fixture.ts'
 import { testHost } from '../../../test-kit/broker-fixture.ts'
-import { CatalogueApplier } from '../applier.ts'
-import { CatalogueServer } from '../keeper.ts'
+import { CatalogueApplier } from '../catalogue-applier.ts'
+import { CatalogueServer } from '../catalogue-server.ts'
 import { SharedChanges } from '../shared-changes.ts'
 
 /** A keeper that has crashed never responds. */

@@ -2,9 +2,9 @@ import { required } from '../../../../admin/option.ts'
 import { trendOutput, trendRange, trendsAt, trendTexts } from '../../../../admin/reports/trend-output.ts'
 import type { Verb } from '../../../../admin/verb.ts'
 import { verb } from '../../../../admin/verb.ts'
-import { newestFirst } from '../../../../admin/verb-terms.ts'
+import { newestFirst } from '../../../../admin/verb-specs.ts'
 import { amqpCalls } from '../calls.ts'
-import { hostsAddress, vhostOptions } from './host-calls.ts'
+import { hostsAddress, vhostOptions } from './vhost-calls.ts'
 
 const queueHistoryVerb = verb('queue', 'history', {
   about: 'show the past rates, length and size of a queue, and when it will be empty',

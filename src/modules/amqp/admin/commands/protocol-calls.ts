@@ -4,8 +4,8 @@ import { type Option, text } from '../../../../admin/option.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
-import type { JsonTable } from '../../model/types/host-reports.ts'
-import { locateVhost, vhostMasterOf } from './host-place.ts'
+import type { JsonTable } from '../../model/types/vhost-reports.ts'
+import { locateVhost, vhostMasterOf } from './vhost-location.ts'
 
 interface ProtocolCalls {
   readonly options: Readonly<Record<keyof BrokerChoice, Option<string | undefined>>>

@@ -1,7 +1,7 @@
 import { type InputOf, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, vhostOptions } from './host-calls.ts'
+import { askHosts, vhostOptions } from './vhost-calls.ts'
 import { tableOption } from './table-option.ts'
 
 export const messageOptions = {

@@ -2,7 +2,7 @@ import type { InputOf } from '../../../../admin/option.ts'
 import { countText } from '../../../../admin/output/rows.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostsAddress, type vhostOptions } from './host-calls.ts'
+import { askHosts, hostsAddress, type vhostOptions } from './vhost-calls.ts'
 
 type MoveInput = InputOf<typeof vhostOptions> & { readonly queue: string; readonly topic: string }
 

@@ -3,7 +3,7 @@ import { bodyCells } from '../../../../admin/messages/content-cells.ts'
 import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
 import { flag, type InputOf, oneOf, optionalOneOf, required } from '../../../../admin/option.ts'
 import { countText, timeCells } from '../../../../admin/output/rows.ts'
-import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import { unlessRefused } from '../../../../admin/reports/reporting-cluster.ts'
 import { done, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import {
   BROWSED_BYTES_MAX,
@@ -13,11 +13,11 @@ import {
   QUEUE_ORDERS,
   type QueueFigures,
   type VhostPage,
-} from '../../model/types/host-reports.ts'
+} from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostsAddress, needs, vhostOptions } from './host-calls.ts'
-import { createItem, deleteItem, requestDeletion } from './host-changes.ts'
-import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './host-rows.ts'
+import { askHosts, hostsAddress, needs, vhostOptions } from './vhost-calls.ts'
+import { createItem, deleteItem, requestDeletion } from './vhost-changes.ts'
+import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './vhost-rows.ts'
 import { messageOptions, publish } from './publishing.ts'
 import { moveQueue } from './queue-move.ts'
 import { tableOption } from './table-option.ts'

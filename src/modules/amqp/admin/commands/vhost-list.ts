@@ -1,9 +1,9 @@
 import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
 import { messageOf } from '../../../../base/errors.ts'
-import type { VhostPage } from '../../model/types/host-reports.ts'
+import type { VhostPage } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostsEntry } from './host-calls.ts'
+import { askHosts, hostsEntry } from './vhost-calls.ts'
 
 /** A broker reports counts, such as `queues`, only for the virtual hosts of its own group. */
 type VhostRow = { readonly vhost: string; readonly broker: string; readonly queues?: number }

@@ -2,11 +2,11 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { optionalOneOf, required, text } from '../../../../admin/option.ts'
 import { type Verb, verb } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { brokerOptions, needs } from './host-calls.ts'
-import { createItem, deleteItem } from './host-changes.ts'
-import { listOptions, pageTable } from './host-rows.ts'
+import { brokerOptions, needs } from './vhost-calls.ts'
+import { createItem, deleteItem } from './vhost-changes.ts'
+import { listOptions, pageTable } from './vhost-rows.ts'
 import { listVhosts } from './vhost-list.ts'
-import { chooseRequestTarget } from './vhost-placing.ts'
+import { chooseRequestTarget } from './vhost-request-target.ts'
 
 const vhost = required('vhost', 'name of the virtual host')
 

@@ -5,7 +5,7 @@ import { type ComparedQueue, differencesOf, fetchQueues, keyOf } from './compare
 import { countsText, importDefinitions, reportOutput } from './definitions.ts'
 import { LIFTING_POLICY } from './delivery-limit.ts'
 import { ManagementApi, pathOf, urlOf } from './management-api.ts'
-import { HOLDING_QUEUE_PREFIX, moveMessages } from './take-messages.ts'
+import { HOLDING_QUEUE_PREFIX, moveMessages } from './move-messages.ts'
 
 const STATISTICS_POLLING = { pauseMs: 2000, triesMax: 5 } as const
 

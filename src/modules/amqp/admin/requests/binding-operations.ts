@@ -1,8 +1,8 @@
 import type { Request } from '../../../../protocol/frame/request.ts'
 import type { Binding } from '../../model/types/definitions.ts'
-import { exchangeOf, readEnumField, readShortString, tableOf } from './host-fields.ts'
-import { requestedPage } from './host-page.ts'
-import type { VhostOperations } from './visit.ts'
+import { exchangeOf, readEnumField, readShortString, tableOf } from './vhost-fields.ts'
+import { requestedPage } from './vhost-page.ts'
+import type { VhostOperations } from './admin-request.ts'
 
 export const bindingOperations: VhostOperations<
   'TERN_LIST_BINDINGS' | 'TERN_CREATE_BINDING' | 'TERN_DELETE_BINDING'

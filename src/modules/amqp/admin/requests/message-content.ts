@@ -2,8 +2,8 @@ import type { Broker } from '../../../../broker/broker.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
-import { BROWSED_BYTES_MAX, type MessageContent } from '../../model/types/host-reports.ts'
-import { readCount } from './host-fields.ts'
+import { BROWSED_BYTES_MAX, type MessageContent } from '../../model/types/vhost-reports.ts'
+import { readCount } from './vhost-fields.ts'
 
 /** The number of body bytes to return. One extra byte shows whether the cut splits a character. */
 export function shownBytesOf(request: Request): number {

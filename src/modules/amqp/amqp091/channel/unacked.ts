@@ -1,7 +1,7 @@
 import { forEachInSteps, ITEMS_PER_STEP, type Steps } from '../../../../base/steps.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { type Delivery, UNSLICED_DELIVERIES_MAX } from '../../../../broker/queues/model/receiver.ts'
-import { invalidRequest } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 
 /**
  * How a delivery is settled. `channelClosed` requeues it in place. So does `abandon`, which is for a connection that

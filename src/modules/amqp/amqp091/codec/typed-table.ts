@@ -1,5 +1,5 @@
 // Converts field tables to and from Java types. Unsigned integers are widened; timestamps become milliseconds.
-import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/typed.ts'
+import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/jms-value.ts'
 import { EncodedValue, readValue } from './field-table.ts'
 import type { WireReader } from './wire-reader.ts'
 import { WireWriter } from './wire-writer.ts'

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import { VhostDenial } from '../../model/access/host-permit.ts'
+import { VhostDenial } from '../../model/access/vhost-permit.ts'
 import { Channel, OverQuota } from '../channel/channel.ts'
 import { ChannelOutput } from '../channel/channel-output.ts'
 import type { Session } from '../channel/session.ts'

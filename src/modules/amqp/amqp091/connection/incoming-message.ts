@@ -1,7 +1,7 @@
 import { NO_KEYS, QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DecodedTextCache } from '../../../../protocol/bytes/repeated-text.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import { invalidRequest } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import type { Publication } from '../channel/transaction.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { BODY_FRAME, HEADER_FRAME, METHOD_FRAME, readBodySize } from '../codec/frames.ts'

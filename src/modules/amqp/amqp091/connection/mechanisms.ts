@@ -1,4 +1,4 @@
-import { ANONYMOUS, type LoginProof } from '../../../../access/host-login.ts'
+import { ANONYMOUS, type LoginProof } from '../../../../access/vhost-login.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { readFields } from '../codec/field-table.ts'
 import { WireReader } from '../codec/wire-reader.ts'

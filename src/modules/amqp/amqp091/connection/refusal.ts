@@ -1,6 +1,6 @@
 import { type ErrorKind, MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { HostError, type VhostReason } from '../../model/types/host-error.ts'
+import { HostError, type VhostReason } from '../../model/types/vhost-error.ts'
 import { AmqpError, type ReplyName } from '../codec/amqp-error.ts'
 import type { Fields } from '../codec/methods.ts'
 

@@ -1,7 +1,7 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { byteAt } from '../../../../protocol/bytes/big-endian.ts'
 import { deathSummaryHeaders } from '../../model/formats/jms-deaths.ts'
-import { invalidRequest } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import type { Death, MessageFormat, MessageProperties } from '../../model/types/message-format.ts'
 import { isList, isTable, NO_FIELDS, type Table, Timestamp } from '../../model/types/table.ts'
 import { AmqpError } from '../codec/amqp-error.ts'

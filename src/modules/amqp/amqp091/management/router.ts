@@ -13,7 +13,7 @@ import { policyRoutes } from './routes/policies.ts'
 import { queueRoutes } from './routes/queues.ts'
 import { ApiError, foundOr404 } from './routes/responses.ts'
 import type { Route } from './routes/route.ts'
-import { migrationRoutes } from './routes/taken-messages.ts'
+import { migrationRoutes } from './routes/migration.ts'
 import { userRoutes } from './routes/users.ts'
 import { vhostRoutes } from './routes/vhosts.ts'
 

@@ -1,7 +1,7 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { REPLY_QUEUE } from '../../model/direct-replies.ts'
 import { CONSUMER_ARGUMENTS } from '../../model/rules/queue-arguments.ts'
-import { invalidRequest } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import type { Channel } from '../channel/channel.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import type { Fields } from '../codec/methods.ts'

@@ -1,4 +1,4 @@
-import { invalidRequest } from '../../model/types/host-error.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import { REFUSED, syncNeedOf } from '../../model/types/outcome.ts'
 import type { Channel } from '../channel/channel.ts'
 import { Confirms } from '../channel/confirms.ts'

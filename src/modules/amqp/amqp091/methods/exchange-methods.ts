@@ -1,4 +1,4 @@
-import { refuseDefaultExchange } from '../../model/host-exchanges.ts'
+import { refuseDefaultExchange } from '../../model/vhost-exchanges.ts'
 import type { Binding } from '../../model/types/definitions.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'

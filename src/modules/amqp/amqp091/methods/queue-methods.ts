@@ -1,6 +1,6 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { REPLY_QUEUE } from '../../model/direct-replies.ts'
-import { HostError, titleOf } from '../../model/types/host-error.ts'
+import { HostError, titleOf } from '../../model/types/vhost-error.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
 import { afterDeliveries, type HandlerResult, type Handlers, reply, withoutLineBreaks } from './handler.ts'

@@ -13,7 +13,7 @@ import {
 } from '../codec/frames.ts'
 import { type Fields, type Method, type MethodName, methodFrame, readMethod } from '../codec/methods.ts'
 import { entryStart } from './message-batch.ts'
-import { holdingQueueFrames, readEntryStart } from './sheltered-message.ts'
+import { holdingQueueFrames, readEntryStart } from './holding-queue-message.ts'
 
 const REPLY_MS_MAX = 60_000
 

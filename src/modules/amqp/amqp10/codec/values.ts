@@ -1,5 +1,5 @@
 // Converts AMQP 1.0 values to and from JMS values. Unsigned integers are widened, and descriptors are dropped.
-import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/typed.ts'
+import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/jms-value.ts'
 import { type Reader, undecodable } from './reader.ts'
 import { narrow, T } from './type-codes.ts'
 import type { Writer } from './writer.ts'

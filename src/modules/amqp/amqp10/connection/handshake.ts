@@ -1,4 +1,4 @@
-import type { LoginProof, VhostLogin } from '../../../../access/host-login.ts'
+import type { LoginProof, VhostLogin } from '../../../../access/vhost-login.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import type { FrameReader } from '../codec/frames.ts'
@@ -6,7 +6,7 @@ import { AMQP_HEADER, SASL_HEADER } from '../codec/protocol-headers.ts'
 import { NO_BYTES } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { ConditionError } from '../links/conditions.ts'
-import type { FrameOutput } from '../links/wire.ts'
+import type { FrameOutput } from '../links/frame-output.ts'
 import { type OpenFrame, readOpen } from './opening.ts'
 
 const SASL_CODES = { ok: 0, auth: 1, temporary: 4 } as const

@@ -1,7 +1,7 @@
 // Reads and writes the fields of `attach` (AMQP 1.0 §2.7.3), with its source and target (§3.5).
 
 import type { Verdict } from '../../jms/model/requests.ts'
-import { JavaNumber } from '../../model/jms-message/typed.ts'
+import { JavaNumber } from '../../model/jms-message/jms-value.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, NO_ITEMS, Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'

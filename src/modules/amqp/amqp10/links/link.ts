@@ -10,7 +10,7 @@ import { type Attach, type Terminus, VOLATILE_QUEUE } from './attach.ts'
 import type { Channel } from './channel.ts'
 import { writeError } from './conditions.ts'
 import type { ReplyToken } from './receipts.ts'
-import type { FrameOutput } from './wire.ts'
+import type { FrameOutput } from './frame-output.ts'
 
 /** Matches deprecated or malformed RabbitMQ addresses. As plain queue names, they would swallow messages. */
 const OLD_ADDRESS = /^\/(queues|exchanges?|amq\/queue|topic)\//

@@ -2,7 +2,7 @@
 
 import { isBusy } from '../../../../base/errors.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
-import { VhostDenial } from '../../model/access/host-permit.ts'
+import { VhostDenial } from '../../model/access/vhost-permit.ts'
 import { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'

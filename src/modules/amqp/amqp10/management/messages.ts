@@ -1,5 +1,5 @@
 import { Refusal } from '../../jms/model/refusal.ts'
-import { JavaNumber, type JmsValue } from '../../model/jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../../model/jms-message/jms-value.ts'
 import { checkedTable } from '../../model/rules/value-checks.ts'
 import { isList, isTable, NO_FIELDS, type Table, Timestamp, type Value } from '../../model/types/table.ts'
 import { D } from '../codec/descriptors.ts'

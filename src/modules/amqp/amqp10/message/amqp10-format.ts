@@ -6,7 +6,7 @@ import {
   type JmsHead,
   type PlainHead,
 } from '../../model/jms-message/content.ts'
-import type { JmsMap, JmsValue } from '../../model/jms-message/typed.ts'
+import type { JmsMap, JmsValue } from '../../model/jms-message/jms-value.ts'
 import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'

@@ -3,7 +3,7 @@
 // such a map from clients and skips it when stored, so a stamp cannot be forged.
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { JmsValue } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/jms-value.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader, undecodable } from '../codec/reader.ts'
 import { isText, T } from '../codec/type-codes.ts'

@@ -1,6 +1,6 @@
 import { forEachInSteps } from '../../../../base/steps.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
-import { subjectOf, VhostDenial } from '../../model/access/host-permit.ts'
+import { subjectOf, VhostDenial } from '../../model/access/vhost-permit.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import {
   bindingSourceOf,

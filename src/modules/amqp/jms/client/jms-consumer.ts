@@ -17,7 +17,7 @@ import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumeRequest, ConsumerSink, DeliveryInfo, LastSeenDelivery } from '../model/requests.ts'
 import { bindingOf, type Destinations } from './destinations.ts'
-import { type UnackedLimit, UnackedMessages } from './held-messages.ts'
+import { type UnackedLimit, UnackedMessages } from './unacked-messages.ts'
 import { QueueReader, type ReaderOwner } from './queue-reader.ts'
 import type { Subscriptions } from './subscriptions.ts'
 

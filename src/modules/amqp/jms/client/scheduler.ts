@@ -1,12 +1,12 @@
 // Handles ActiveMQ's scheduler requests, which clients send as messages to a special destination.
 
 import { NO_KEYS } from '../../../../broker/queues/model/queue-message.ts'
-import { VhostDenial } from '../../model/access/host-permit.ts'
+import { VhostDenial } from '../../model/access/vhost-permit.ts'
 import { JOB_PROPERTY, jobIdOf, ticketOf } from '../../model/jms/job-ids.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import { destinationAt } from '../../model/jms-message/destination.ts'
-import type { JmsValue } from '../../model/jms-message/typed.ts'
-import type { Jobs, ScheduledJob } from '../../model/types/host-extension.ts'
+import type { JmsValue } from '../../model/jms-message/jms-value.ts'
+import type { Jobs, ScheduledJob } from '../../model/types/vhost-extension.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 import { DELAY_PROPERTY, millisecondsOf } from '../model/delay.ts'
 import type { Session } from '../model/parts.ts'

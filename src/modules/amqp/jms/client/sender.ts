@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { CLIENT_QUOTA_ONLY } from '../../../contract/send-window.ts'
-import { checkBodySize } from '../../model/access/host-publish.ts'
+import { checkBodySize } from '../../model/access/vhost-publish.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import type { Address } from '../../model/jms-message/address.ts'
 import { type Destination, exchangeOf, keyOf } from '../../model/jms-message/destination.ts'

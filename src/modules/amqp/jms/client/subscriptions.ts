@@ -1,6 +1,6 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
-import { subjectOf } from '../../model/access/host-permit.ts'
+import { subjectOf } from '../../model/access/vhost-permit.ts'
 import { destinationAt, isTemporary } from '../../model/jms-message/destination.ts'
 import type { Binding } from '../../model/types/definitions.ts'
 import { JMS_ARGUMENT, NO_LOCAL_ARGUMENT, SELECTOR_ARGUMENT } from '../../model/types/jms-format.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConnectionCharge, HeapBudget } from '../../../../base/heap-budget.ts'
-import { UnackedLimit, UnackedMessages } from './held-messages.ts'
+import { UnackedLimit, UnackedMessages } from './unacked-messages.ts'
 import { Transaction } from './transaction.ts'
 
 describe('Transaction', () => {

@@ -1,7 +1,7 @@
 import type { ConnectionCharge } from '../../../../base/heap-budget.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import type { SendWindow } from '../../../contract/send-window.ts'
-import { TRANSACTION_BYTES_MAX } from '../../model/host-publisher.ts'
+import { TRANSACTION_BYTES_MAX } from '../../model/vhost-publisher.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { SendRequest, Verdict } from '../model/requests.ts'
 

@@ -1,7 +1,7 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { JOB_PROPERTY } from '../../model/jms/job-ids.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
-import { JavaNumber, type JmsValue } from '../../model/jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../../model/jms-message/jms-value.ts'
 import { Refusal } from './refusal.ts'
 
 /** Removed before a message is stored. Otherwise a message that a consumer forwards would be delayed again. */

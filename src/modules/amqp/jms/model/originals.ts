@@ -2,7 +2,7 @@
 
 import { parseName, unescaped } from '../../model/jms-message/address.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
-import type { JmsMap, JmsValue } from '../../model/jms-message/typed.ts'
+import type { JmsMap, JmsValue } from '../../model/jms-message/jms-value.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 
 /** The property that lists a composite destination. One prefix search finds both it and `ORIGINAL_ADDRESS`. */

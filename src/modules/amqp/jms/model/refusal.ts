@@ -1,6 +1,6 @@
 import { type ErrorKind, MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { HostError, type VhostReason } from '../../model/types/host-error.ts'
+import { HostError, type VhostReason } from '../../model/types/vhost-error.ts'
 
 /** Each gateway maps these reasons to its protocol's errors. After `unavailable`, a client should reconnect. */
 export type Reason =

@@ -2,7 +2,7 @@
 // `count reason seconds queue exchange key`.
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { JmsValue } from '../jms-message/typed.ts'
+import type { JmsValue } from '../jms-message/jms-value.ts'
 import type { Death } from '../types/message-format.ts'
 import { type Table, Timestamp } from '../types/table.ts'
 

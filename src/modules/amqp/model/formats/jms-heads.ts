@@ -3,12 +3,12 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { JmsHead } from '../jms-message/content.ts'
 import { unwrapNumber } from '../jms-message/plain-body.ts'
 import { replyAddressOf } from '../jms-message/reply-address.ts'
-import { JavaNumber, type JmsValue } from '../jms-message/typed.ts'
+import { JavaNumber, type JmsValue } from '../jms-message/jms-value.ts'
 import { TEN_YEARS_MS } from '../rules/settings.ts'
 import { GROUP_HEADER, type JmsFormat, SEQUENCE_HEADER } from '../types/jms-format.ts'
 import type { Death, HeaderValue, MessageFormat, MessageProperties } from '../types/message-format.ts'
 import type { Table, Value } from '../types/table.ts'
-import { isShort } from './host-head.ts'
+import { isShort } from './head-limits.ts'
 import { DEATH_HEADER, deathSummaryHeaders, deathsOf, withDeath } from './jms-deaths.ts'
 
 const TEXT_PROPERTIES = [

@@ -1,5 +1,5 @@
 import type { Destination } from './destination.ts'
-import type { JmsMap, JmsValue } from './typed.ts'
+import type { JmsMap, JmsValue } from './jms-value.ts'
 
 export const DEFAULT_PRIORITY = 4
 

@@ -1,5 +1,5 @@
 import type { JmsBody } from './content.ts'
-import { JavaNumber, type JmsValue } from './typed.ts'
+import { JavaNumber, type JmsValue } from './jms-value.ts'
 
 /** A JMS body converted to bytes, for protocols without typed bodies. */
 export interface PlainBody {

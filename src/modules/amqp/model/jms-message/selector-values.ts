@@ -1,7 +1,7 @@
 // Values and operators of JMS selectors (JMS 3.1, §3.8.1).
 import { MqError } from '../../../../base/errors.ts'
 import type { JmsHead } from './content.ts'
-import { JavaNumber, type JmsValue } from './typed.ts'
+import { JavaNumber, type JmsValue } from './jms-value.ts'
 
 /** A value in a selector. All integers are bigints, and `null` is also SQL's "unknown". */
 export type Value = Exclude<JmsValue, JavaNumber>

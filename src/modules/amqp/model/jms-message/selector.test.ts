@@ -4,7 +4,7 @@ import { MqError } from '../../../../base/errors.ts'
 import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { compileSelector } from './selector.ts'
-import { JavaNumber, type JmsValue } from './typed.ts'
+import { JavaNumber, type JmsValue } from './jms-value.ts'
 
 const PROPERTIES = {
   n: new JavaNumber('int', 7),

@@ -2,7 +2,7 @@ import type { FormatFeature } from '../../../../base/release.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 import type { FeatureLevel } from '../../../../store/feature-level.ts'
 import type { VhostConnection } from '../types/clients.ts'
-import { ProducerSequences } from './producer-marks.ts'
+import { ProducerSequences } from './producer-sequences.ts'
 import { TemporaryNames } from './temporary-names.ts'
 
 export const JMS: FormatFeature = { name: 'jms', level: 10 }

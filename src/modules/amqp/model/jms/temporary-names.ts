@@ -1,5 +1,5 @@
 import type { FormatFeature } from '../../../../base/release.ts'
-import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/journaled-map.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 import type { FeatureLevel } from '../../../../store/feature-level.ts'
 

@@ -1,9 +1,9 @@
-import { ShardedMap } from '../../../../base/split-map.ts'
+import { ShardedMap } from '../../../../base/sharded-map.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { BindingRow } from '../types/change.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
 import { type Table, tableOf } from '../types/table.ts'
-import { itemsOf, type SmallSet, sizeOf, withItem, withoutItem } from './few.ts'
+import { itemsOf, type SmallSet, sizeOf, withItem, withoutItem } from './small-set.ts'
 import { filterOf, type LinkFilter } from './link-filter.ts'
 import { hasWildcard, TopicTrie } from './topic-trie.ts'
 

@@ -3,7 +3,7 @@ import type { Binding } from '../types/definitions.ts'
 import type { MessageFormat } from '../types/message-format.ts'
 import type { Table } from '../types/table.ts'
 import type { Link, Source } from './binding-graph.ts'
-import type { SmallSet } from './few.ts'
+import type { SmallSet } from './small-set.ts'
 
 /** A message that is being routed through exchanges. */
 export interface RoutingPass {

@@ -1,5 +1,5 @@
 import { DELAYED_TYPE, type ExchangeDefinition } from '../types/definitions.ts'
-import { invalidRequest } from '../types/host-error.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import type { Value } from '../types/table.ts'
 import type { Source } from './binding-graph.ts'
 import type { ExchangeType, RoutingPass } from './exchange-type.ts'

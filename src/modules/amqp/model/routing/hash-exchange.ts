@@ -1,9 +1,9 @@
-import { invalidRequest } from '../types/host-error.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import type { MessageProperties } from '../types/message-format.ts'
 import { fieldOf, type Table, textOf, type Value } from '../types/table.ts'
 import type { Link } from './binding-graph.ts'
 import type { ExchangeType, RoutingPass } from './exchange-type.ts'
-import { itemsOf } from './few.ts'
+import { itemsOf } from './small-set.ts'
 import { fractionOf, hashOf } from './text-hash.ts'
 
 const PROPERTIES = new Map<Value | undefined, keyof MessageProperties>([

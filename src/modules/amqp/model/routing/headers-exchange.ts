@@ -1,8 +1,8 @@
 import { typeOf } from '../rules/value-checks.ts'
-import { invalidRequest } from '../types/host-error.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import { fieldOf, isEqual, type Table, textOf } from '../types/table.ts'
 import type { ExchangeType } from './exchange-type.ts'
-import { itemsOf } from './few.ts'
+import { itemsOf } from './small-set.ts'
 import { FILTER_ARGUMENTS } from './link-filter.ts'
 
 export const HEADERS_EXCHANGE: ExchangeType = {

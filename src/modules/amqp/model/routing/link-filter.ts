@@ -2,7 +2,7 @@ import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../jms-message/content.ts'
 import { compileSelector, type Selector } from '../jms-message/selector.ts'
-import { invalidRequest } from '../types/host-error.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import { NO_LOCAL_ARGUMENT, SELECTOR_ARGUMENT } from '../types/jms-format.ts'
 import type { Table, Value } from '../types/table.ts'
 

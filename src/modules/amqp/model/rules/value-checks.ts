@@ -1,4 +1,4 @@
-import { HostError, invalidRequest } from '../types/host-error.ts'
+import { HostError, invalidRequest } from '../types/vhost-error.ts'
 import { isEqual, isList, isTable, type Table, textOf, type Value } from '../types/table.ts'
 
 const NAME_BYTES_MAX = 255

@@ -1,4 +1,4 @@
-import { DEFAULT_VHOST, QUEUE_TYPES, type VhostSettings } from '../../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST, QUEUE_TYPES, type VhostSettings } from '../../../../protocol/catalogue/vhosts.ts'
 import type { Table } from './table.ts'
 
 export { DEFAULT_VHOST, QUEUE_TYPES, type VhostSettings }

@@ -1,6 +1,6 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsBody, JmsHead } from '../jms-message/content.ts'
-import type { JmsMap } from '../jms-message/typed.ts'
+import type { JmsMap } from '../jms-message/jms-value.ts'
 
 /** The queue argument that selects JMS rules. Its value is `queue`, `temporary`, `subscription` or `shared`. */
 export const JMS_ARGUMENT = 'x-jms'

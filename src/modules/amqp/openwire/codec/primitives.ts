@@ -1,6 +1,6 @@
 // OpenWire's encoding of properties and of map and stream items: a type byte, then the value.
 import { equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
-import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/typed.ts'
+import { JavaNumber, type JmsMap, type JmsValue } from '../../model/jms-message/jms-value.ts'
 import { toModified } from './modified-utf8.ts'
 import { malformed, type Reader } from './reader.ts'
 import { Writer } from './writer.ts'

@@ -1,4 +1,4 @@
-import type { UnackedMessages } from '../../jms/client/held-messages.ts'
+import type { UnackedMessages } from '../../jms/client/unacked-messages.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'

@@ -1,4 +1,4 @@
-import type { JmsValue } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/jms-value.ts'
 import { BROKER_INFO, MAGIC, WIRE_FORMAT_INFO } from '../codec/commands.ts'
 import { encodeMap, PrimitiveDecoder } from '../codec/primitives.ts'
 import { malformed, Reader, VERSION_MAX } from '../codec/reader.ts'

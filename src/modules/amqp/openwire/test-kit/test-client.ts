@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { NEW_BUFFERS } from '../../../../base/buffers.ts'
 import type { Connection } from '../../../../base/host.ts'
-import type { JmsValue } from '../../model/jms-message/typed.ts'
+import type { JmsValue } from '../../model/jms-message/jms-value.ts'
 import {
   ACK_TYPES,
   BROKER_INFO,

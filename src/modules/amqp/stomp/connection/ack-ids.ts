@@ -1,4 +1,4 @@
-import { MultiMap } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/multi-map.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { entryBytes } from './parts.ts'

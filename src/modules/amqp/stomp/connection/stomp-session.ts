@@ -10,7 +10,7 @@ import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
 import { stompFormat, storedHead } from '../codec/stomp-format.ts'
 import { AddressBook } from './address-book.ts'
 import { type Client, entryBytes } from './parts.ts'
-import { queueOptionsOf } from './queue-terms.ts'
+import { queueOptionsOf } from './queue-options.ts'
 import { Subscribers } from './subscribers.ts'
 
 const NO_BYTES = Buffer.alloc(0)

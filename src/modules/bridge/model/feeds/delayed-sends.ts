@@ -1,5 +1,5 @@
 import { QUEUE_RULES } from '../../../../base/release.ts'
-import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/journaled-map.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { JOB_PROPERTY, jobIdOf } from '../../../amqp/model/jms/job-ids.ts'
 import { OPERATOR } from '../../../amqp/model/types/clients.ts'

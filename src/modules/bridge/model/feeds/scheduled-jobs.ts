@@ -3,8 +3,8 @@ import type { Broker } from '../../../../broker/broker.ts'
 import { timerEntryOf } from '../../../../broker/send/timer/timer-message.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
-import type { Jobs, ScheduledJob } from '../../../amqp/model/types/host-extension.ts'
-import { dueTopicOf } from '../topics/host-topics.ts'
+import type { Jobs, ScheduledJob } from '../../../amqp/model/types/vhost-extension.ts'
+import { dueTopicOf } from '../topics/vhost-topics.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 
 /** Finds a virtual host's delayed sends for one request, without blocking other work. */

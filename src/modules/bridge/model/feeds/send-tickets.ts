@@ -1,5 +1,5 @@
 import { lowestOf } from '../../../../base/lists.ts'
-import { JournaledMap } from '../../../../broker/queues/defined-map.ts'
+import { JournaledMap } from '../../../../broker/queues/journaled-map.ts'
 import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
 
 const LAST = 'last'

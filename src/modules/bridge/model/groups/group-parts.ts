@@ -1,4 +1,4 @@
-import type { JournaledMap } from '../../../../broker/queues/defined-map.ts'
+import type { JournaledMap } from '../../../../broker/queues/journaled-map.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
 import type { TopicFeeds } from '../feeds/topic-feeds.ts'

@@ -6,7 +6,7 @@ import type { OutboxBatch } from '../../../../protocol/peer/copy-calls.ts'
 import { contentIn } from '../records/stored-records.ts'
 import type { OutboxReceipt } from '../types/other-groups.ts'
 import type { GroupParts } from './group-parts.ts'
-import { UnjournaledInbox } from './plain-inbox.ts'
+import { UnjournaledInbox } from './unjournaled-inbox.ts'
 import { completeReceipt, newCopies, type RecordCopy } from './receipts.ts'
 
 /**

@@ -2,7 +2,7 @@
 
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ConvertedMessage } from '../../../amqp/model/formats/converted-message.ts'
-import { FittingHeaders, isShort } from '../../../amqp/model/formats/host-head.ts'
+import { FittingHeaders, isShort } from '../../../amqp/model/formats/head-limits.ts'
 import type { MessageFormats } from '../../../amqp/model/message-formats.ts'
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../../../amqp/model/types/message-format.ts'

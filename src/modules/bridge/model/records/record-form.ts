@@ -1,6 +1,6 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
-import { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../../protocol/batch/kafka-record-cursor.ts'
 import { StoredForm } from '../../../../protocol/batch/stored-form.ts'
 import { putVarint } from '../../../../protocol/bytes/varint.ts'
 import type { RecordHeaders } from '../../../amqp/model/formats/record-headers.ts'

@@ -1,11 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { isShort } from '../../../amqp/model/formats/host-head.ts'
+import { isShort } from '../../../amqp/model/formats/head-limits.ts'
 import type { BindingFilter, RouteFinder } from '../../../amqp/model/route-finder.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
-import { type Route, recordBytesMax } from '../../../amqp/model/types/host-extension.ts'
+import { type Route, recordBytesMax } from '../../../amqp/model/types/vhost-extension.ts'
 import { DEMAND_SHIFT, NEEDS_SYNC, REFUSED, ROUTED } from '../../../amqp/model/types/outcome.ts'
-import type { ProtocolBridge, Sender } from '../../../mqtt/model/types/crossing.ts'
+import type { ProtocolBridge, Sender } from '../../../mqtt/model/types/protocol-bridge.ts'
 import {
   type BridgePermit,
   nameOfRoutingKey,

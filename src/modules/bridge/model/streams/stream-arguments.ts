@@ -1,7 +1,7 @@
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
-import { invalidRequest } from '../../../amqp/model/types/host-error.ts'
+import { invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
 import { isList, type Table, Timestamp, textOf, type Value } from '../../../amqp/model/types/table.ts'
-import type { RetentionLimits } from '../topics/host-topics.ts'
+import type { RetentionLimits } from '../topics/vhost-topics.ts'
 import type { TailStart } from '../topics/topic-tail.ts'
 
 export const OFFSET_FIELD = 'x-stream-offset'

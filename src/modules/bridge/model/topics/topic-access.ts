@@ -7,7 +7,7 @@ import { RecordReader } from '../records/record-reader.ts'
 import { RecordWriter } from '../records/record-writer.ts'
 import type { BridgeParts, TopicSpread } from '../types/bridge-parts.ts'
 import type { Destination, OtherGroups } from '../types/other-groups.ts'
-import { VhostTopics } from './host-topics.ts'
+import { VhostTopics } from './vhost-topics.ts'
 
 /** Topic access shared by streams, feeds and delayed messages. Its buffers are only created on first use. */
 export class TopicAccess {

@@ -6,7 +6,7 @@ import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../../protocol/json/json-fields.ts'
 import { readKafkaNode } from '../../../../protocol/peer/kafka-nodes.ts'
 import { CallCode } from '../../model/call-code.ts'
-import type { PeerGroups } from '../../model/peers.ts'
+import type { PeerGroups } from '../../model/peer-groups.ts'
 import type { GroupView } from '../kafka-parts.ts'
 import { LISTED_MS } from './member-nodes.ts'
 

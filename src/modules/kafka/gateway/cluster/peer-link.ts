@@ -8,7 +8,7 @@ import {
   encodeGroupCall,
   groupCallHandler,
 } from '../../../../protocol/peer/group-call.ts'
-import type { PeerGroups } from '../../model/peers.ts'
+import type { PeerGroups } from '../../model/peer-groups.ts'
 import { Refusal } from '../refusal.ts'
 
 export interface Wire extends Pick<Cluster, 'groupCallHandler'> {

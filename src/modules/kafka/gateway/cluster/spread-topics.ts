@@ -1,6 +1,6 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Host } from '../../../../base/host.ts'
-import { withTimeout } from '../../../../base/in-time.ts'
+import { withTimeout } from '../../../../base/with-timeout.ts'
 import type { PlacedTopic, PlacementCache } from '../../../../cluster/placements.ts'
 
 /** How often the brokers are listed, and the routes of the topics in use are loaded again. */

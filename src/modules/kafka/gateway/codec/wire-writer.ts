@@ -1,4 +1,4 @@
-import { clearList } from '../../../../base/empty.ts'
+import { clearList } from '../../../../base/clear-list.ts'
 import { type Output, UNCOPIED_BYTES_MIN } from '../../../../transport/output.ts'
 
 const INITIAL_BUFFER_BYTES = 4096

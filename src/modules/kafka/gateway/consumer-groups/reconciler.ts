@@ -21,7 +21,7 @@ import {
   without,
 } from './partition-sets.ts'
 import { assignRanges } from './range-assignor.ts'
-import { ConsumerMemberSet } from './roster.ts'
+import { ConsumerMemberSet } from './consumer-member-set.ts'
 import { assignUniformly } from './uniform-assignor.ts'
 
 export const ASSIGNORS = { uniform: assignUniformly, range: assignRanges } as const satisfies Record<

@@ -13,7 +13,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { encodeAssignment, encodeSubscription } from '../groups/consumer-protocol.ts'
 import { JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { FETCH_BY_ID_SINCE, Fetch, type FetchResponse } from './fetch-api.ts'
-import { RESPONSE_BYTES_MAX } from './gathering.ts'
+import { RESPONSE_BYTES_MAX } from './fetch-reader.ts'
 import { READ_COMMITTED } from './readable.ts'
 
 const KIB = 1024

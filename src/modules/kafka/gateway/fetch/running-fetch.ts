@@ -17,7 +17,7 @@ import {
 } from './fetch-api.ts'
 import type { FetchSession } from './fetch-session.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
-import { FetchReader, type FetchReaderParts } from './gathering.ts'
+import { FetchReader, type FetchReaderParts } from './fetch-reader.ts'
 import { epochErrorOf } from './leader-epochs.ts'
 import { isTopicReadable, partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 import type { SessionPartition } from './session-partition.ts'

@@ -1,6 +1,6 @@
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
-import { type Reader, SameClientReaders } from './alike-readers.ts'
+import { type Reader, SameClientReaders } from './same-client-readers.ts'
 
 /** The fields of a fetching client's connection that `FetchingGroups` needs. */
 interface FetchConnection {

@@ -28,7 +28,7 @@ import { CONSUMER_PROTOCOL_TYPE, encodeAssignment, encodeSubscription } from './
 import { groupOperationsOf, READ_ACTIONS, requireGroup } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import { FIND_GROUP, type GroupPresence, hasConsumers, LIST_GROUPS, presenceOf } from './group-presence.ts'
-import { defineOwnerRequest, EMPTY_BODY, NO_GROUP } from './owner-questions.ts'
+import { defineOwnerRequest, EMPTY_BODY, NO_GROUP } from './owner-requests.ts'
 
 /** The assignment strategy that Kafka's tools show for groups of RocketMQ consumers. */
 const ROCKETMQ_ASSIGNOR = 'rocketmq'

@@ -6,7 +6,7 @@ import { array, bool, int32, string, struct, type ValueOf } from '../codec/schem
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { defineOwnerRequest, EMPTY_BODY } from './owner-questions.ts'
+import { defineOwnerRequest, EMPTY_BODY } from './owner-requests.ts'
 
 const pulledPartition = struct({ clientId: string, topic: string, partition: int32 })
 

@@ -12,7 +12,7 @@ import { topicOf } from '../kafka-topic.ts'
 import type { NamedPartitions } from './consumer-protocol.ts'
 import type { GroupMember } from './coordinated-group.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
-import type { MemberListPublisher, PublishedMember } from './member-notices.ts'
+import type { MemberListPublisher, PublishedMember } from './member-list-publisher.ts'
 
 const ignore = (): void => undefined
 

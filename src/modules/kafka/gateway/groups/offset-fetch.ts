@@ -1,10 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
-import { mapConcurrently } from '../../../../base/side-by-side.ts'
+import { mapConcurrently } from '../../../../base/map-concurrently.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import { kafkaTopicOf, storedTopicOf } from '../../model/names.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
-import { groupsWithPort } from '../cluster/entry.ts'
+import { groupsWithPort } from '../cluster/cluster-join.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {

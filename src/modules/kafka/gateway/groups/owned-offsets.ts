@@ -21,7 +21,7 @@ import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { defineOwnerRequest, tryAgain } from './owner-questions.ts'
+import { defineOwnerRequest, tryAgain } from './owner-requests.ts'
 
 const commit = { partition: int32, offset: exactInt64, leaderEpoch: int32, metadata: string }
 /** One offset change, by stored topic name. The topic id distinguishes a deleted topic of the same name. */

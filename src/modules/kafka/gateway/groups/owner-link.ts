@@ -11,7 +11,7 @@ import {
   type OwnerRequest,
   tooLarge,
   tryAgain,
-} from './owner-questions.ts'
+} from './owner-requests.ts'
 
 /** Maximum requests per batch, which the receiver handles in one turn. A larger request is sent alone. */
 const REQUESTS_MAX = 256

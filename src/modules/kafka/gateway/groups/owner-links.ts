@@ -1,7 +1,7 @@
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { OwnerLink } from './owner-link.ts'
-import { OWNER_BATCH, type OwnerRequestType } from './owner-questions.ts'
+import { OWNER_BATCH, type OwnerRequestType } from './owner-requests.ts'
 import { type OwnerRequestHandler, OwnerService } from './owner-service.ts'
 
 /** How long `askRunning` waits for another broker group's response. */

@@ -15,7 +15,7 @@ import {
   type OwnerRequestType,
   tooLarge,
   tryAgain,
-} from './owner-questions.ts'
+} from './owner-requests.ts'
 
 /** Handles one request type. @param from the broker group of the requesting coordinator */
 export type OwnerRequestHandler<Ask, Answer> = (

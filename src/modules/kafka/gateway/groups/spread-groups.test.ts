@@ -15,10 +15,10 @@ import { Metadata } from '../topics/metadata.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { DeleteGroups, DescribeGroups, ListGroups } from './group-admin.ts'
 import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './member-calls.ts'
-import { RENEWAL_MS } from './member-notices.ts'
+import { RENEWAL_MS } from './member-list-publisher.ts'
 import { OffsetCommit, OffsetDelete } from './offset-commit.ts'
 import { OffsetFetch } from './offset-fetch.ts'
-import { OWNER_BATCH } from './owner-questions.ts'
+import { OWNER_BATCH } from './owner-requests.ts'
 import { UNUSED_CHECK_MS } from './unused-groups.ts'
 
 const NAMES = ['a', 'b', 'c']

@@ -5,7 +5,7 @@ import { hasAppendTimeAt, isSyncDue } from '../../../../broker/retention/topic-p
 import { BATCH_PROPERTIES_BYTES_MAX, RecordSender } from '../../../../broker/send/record-sender.ts'
 import { checkZstdWindows } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../../../protocol/batch/batch-layout.ts'
-import { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
+import { KafkaRecordCursor } from '../../../../protocol/batch/kafka-record-cursor.ts'
 import { StoredForm } from '../../../../protocol/batch/stored-form.ts'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
 import { PRODUCER_MARK_BYTES_MAX, ProducerMarkWriter } from '../../../../protocol/message/producer-mark.ts'

@@ -1,6 +1,6 @@
 import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { decompressRecordsAsync, Inflater } from '../../../../protocol/batch/batch-compression.ts'
-import { BatchError } from '../../../../protocol/batch/batch-fault.ts'
+import { BatchError } from '../../../../protocol/batch/batch-error.ts'
 import { BatchAt } from '../../../../protocol/batch/batch-layout.ts'
 import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../../protocol/batch/stored-batch.ts'
 import { ErrorCode } from '../codec/error-code.ts'

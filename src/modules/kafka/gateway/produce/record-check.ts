@@ -1,7 +1,7 @@
 import type { FormatFeature } from '../../../../base/release.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
-import type { KafkaRecordCursor } from '../../../../protocol/batch/record-walk.ts'
+import type { KafkaRecordCursor } from '../../../../protocol/batch/kafka-record-cursor.ts'
 import { storedBytesMax } from '../../../../protocol/batch/stored-form.ts'
 import { STORED_BODY_BYTES_MAX } from '../../../../protocol/model/body-limits.ts'
 import { ErrorCode } from '../codec/error-code.ts'

@@ -1,4 +1,4 @@
-import { type IdRanges, pushRange } from '../../../../broker/queues/model/runs.ts'
+import { type IdRanges, pushRange } from '../../../../broker/queues/model/id-ranges.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
-import { rangesOf } from '../../../../broker/queues/model/runs.ts'
+import { rangesOf } from '../../../../broker/queues/model/id-ranges.ts'
 import { ShareCursor } from './share-cursor.ts'
 
 const RULES = { deliveriesMax: 3, dueMs: 0 }

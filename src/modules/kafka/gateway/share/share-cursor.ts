@@ -7,7 +7,7 @@ import {
   rangesOf,
   subtractRanges,
   unionOf,
-} from '../../../../broker/queues/model/runs.ts'
+} from '../../../../broker/queues/model/id-ranges.ts'
 import type { ShareProgress } from '../../model/share-states.ts'
 
 /** A member's acknowledgements, as offset ranges by outcome. No offset is in two of them. */

@@ -1,6 +1,6 @@
 import { DeadlineTimer } from '../../../../base/deadline-timer.ts'
 import type { Clock } from '../../../../base/host.ts'
-import { MultiMap } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/multi-map.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import { Refusal } from '../refusal.ts'

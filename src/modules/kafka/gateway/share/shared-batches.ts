@@ -1,5 +1,5 @@
 import type { Broker } from '../../../../broker/broker.ts'
-import { type IdRanges, pushRange } from '../../../../broker/queues/model/runs.ts'
+import { type IdRanges, pushRange } from '../../../../broker/queues/model/id-ranges.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import { decompressRecords } from '../../../../protocol/batch/batch-compression.ts'

@@ -1,6 +1,6 @@
 import type { Scope } from '../../../../base/scope.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
-import { groupSlotState } from './group-cargo.ts'
+import { groupSlotState } from './group-slot-state.ts'
 import { SlotSource } from './slot-source.ts'
 import { SlotStore } from './slot-store.ts'
 import { SlotTarget } from './slot-target.ts'

@@ -2,12 +2,12 @@ import { MqError } from '../../../../base/errors.ts'
 import { groupedBy } from '../../../../base/lists.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
-import { CatalogueDurability } from '../../../../broker/tables/catalogue/durable-copy.ts'
+import { CatalogueDurability } from '../../../../broker/tables/catalogue/catalogue-durability.ts'
 import { slotOf } from '../../../../protocol/catalogue/slots.ts'
-import type { IdFilter } from '../../model/slot-cargo.ts'
+import type { IdFilter } from '../../model/slot-state.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
 import { whenDurable } from '../transactions/branches/durable.ts'
-import type { SlotStatePage } from './cargo-call.ts'
+import type { SlotStatePage } from './slot-state-call.ts'
 
 const SYNC_MS_MAX = 5000
 

@@ -13,7 +13,7 @@ import {
   slotOf,
 } from '../../../../protocol/catalogue/slots.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
-import { PROBE_SOURCE, READ_SLOT_STATE, type SlotStatePage } from './cargo-call.ts'
+import { PROBE_SOURCE, READ_SLOT_STATE, type SlotStatePage } from './slot-state-call.ts'
 import { idsIn, type SlotStore } from './slot-store.ts'
 
 const CALL_MS = 8000

@@ -13,7 +13,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { encodeSubscription } from '../groups/consumer-protocol.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { FindCoordinator } from '../topics/cluster-calls.ts'
-import { PROBE_SOURCE, READ_SLOT_STATE } from './cargo-call.ts'
+import { PROBE_SOURCE, READ_SLOT_STATE } from './slot-state-call.ts'
 
 const IDS = Array.from({ length: 12 }, (_, at) => `group-${at}`)
 

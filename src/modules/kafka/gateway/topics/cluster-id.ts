@@ -1,4 +1,4 @@
-import { ownClusterIdOf } from '../cluster/entry.ts'
+import { ownClusterIdOf } from '../cluster/cluster-join.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 
 /** @returns the Kafka cluster id; undefined at a replica that has not copied the id yet */

@@ -6,7 +6,7 @@ import { TOPIC_QUEUES_MAX, topicConfig } from '../../../../protocol/model/topic-
 import { storedTopicOf, storedTopicsOf } from '../../model/names.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
-import { groupsWithPort } from '../cluster/entry.ts'
+import { groupsWithPort } from '../cluster/cluster-join.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'

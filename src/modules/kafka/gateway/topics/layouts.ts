@@ -2,7 +2,7 @@
 
 import { lowestOf } from '../../../../base/lists.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
-import { groupsWithPort } from '../cluster/entry.ts'
+import { groupsWithPort } from '../cluster/cluster-join.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 

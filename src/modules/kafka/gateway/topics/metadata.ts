@@ -15,7 +15,7 @@ import {
   operationsIn,
 } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
-import { groupsWithPort } from '../cluster/entry.ts'
+import { groupsWithPort } from '../cluster/cluster-join.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { type Encoded, encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'

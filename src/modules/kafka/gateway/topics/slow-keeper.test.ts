@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import type { CatalogueServer } from '../../../../broker/tables/catalogue/keeper.ts'
+import type { CatalogueServer } from '../../../../broker/tables/catalogue/catalogue-server.ts'
 import type { Commit } from '../../../../protocol/catalogue/commit.ts'
 import { TestKafkaCluster } from '../../test-kit/test-kafka-cluster.ts'
 import { errorNameOf } from '../codec/error-code.ts'

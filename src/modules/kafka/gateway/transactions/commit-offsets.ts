@@ -20,13 +20,13 @@ import { requireGroup } from '../groups/group-access.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import { OFFSET_METADATA_LENGTH_MAX } from '../groups/offset-commit.ts'
 import { adoptGroup, refuseRocketMqGroup } from '../groups/owned-offsets.ts'
-import { defineOwnerRequest, EMPTY_BODY } from '../groups/owner-questions.ts'
+import { defineOwnerRequest, EMPTY_BODY } from '../groups/owner-requests.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { queuesOf } from './add-to-transaction.ts'
 import { CALL_MS, type Owned, termOf } from './branches/branch-calls.ts'
 import { fencedByVersion, requireId, type TransactionCoordinator } from './coordinator.ts'
-import { addOffsets, FORWARD_OFFSETS } from './passed-offsets.ts'
+import { addOffsets, FORWARD_OFFSETS } from './forwarded-offsets.ts'
 
 export const TxnOffsetCommit = defineApi({
   key: 28,

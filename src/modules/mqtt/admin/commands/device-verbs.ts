@@ -4,7 +4,7 @@ import { flag, type InputOf, optionalOneOf, required, text } from '../../../../a
 import { givenPassword, typedPassword } from '../../../../admin/password.ts'
 import { done, NothingDeletedError, table, type Verb, verb } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
+import { listOptions, pageTable } from '../../../amqp/admin/commands/vhost-rows.ts'
 import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
 import { deviceCalls } from '../calls.ts'
 import { brokerOptions, changeDevices, queryDevices, versionRequirement } from './device-calls.ts'

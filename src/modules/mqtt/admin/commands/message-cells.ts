@@ -1,7 +1,7 @@
 import { bodyCells } from '../../../../admin/messages/content-cells.ts'
 import { timeCells } from '../../../../admin/output/rows.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
-import type { JsonTable } from '../../../amqp/model/types/host-reports.ts'
+import type { JsonTable } from '../../../amqp/model/types/vhost-reports.ts'
 import type { DeviceMessage } from '../../model/types/admin-reports.ts'
 
 export function messageCells(

@@ -1,6 +1,6 @@
 import { flag, integer, optionalInteger, required } from '../../../../admin/option.ts'
 import { done, record, type Verb, verb } from '../../../../admin/verb.ts'
-import { bodyBytes, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import { bodyBytes, rowOf } from '../../../amqp/admin/commands/vhost-rows.ts'
 import { sessionCalls } from '../calls.ts'
 import { askSessions, brokerOptions, topicFilter, versionRequirement } from './session-calls.ts'
 import { tailFilter } from './tail.ts'

@@ -1,7 +1,7 @@
 import { deletion } from '../../../../admin/deletion.ts'
 import { oneOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
 import { countText, timeCells } from '../../../../admin/output/rows.ts'
-import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import { unlessRefused } from '../../../../admin/reports/reporting-cluster.ts'
 import {
   done,
   NothingDeletedError,
@@ -10,8 +10,8 @@ import {
   type VerbContext,
   verb,
 } from '../../../../admin/verb.ts'
-import { listOptions, pageTable, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
-import type { JsonTable, VhostPage } from '../../../amqp/model/types/host-reports.ts'
+import { listOptions, pageTable, rowOf } from '../../../amqp/admin/commands/vhost-rows.ts'
+import type { JsonTable, VhostPage } from '../../../amqp/model/types/vhost-reports.ts'
 import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
 import { sessionCalls } from '../calls.ts'
 import { askSessions, brokerOptions, versionRequirement } from './session-calls.ts'

@@ -3,7 +3,7 @@ import { isOutage, WAIT_SECONDS_MAX } from '../../../../admin/cluster/failover.t
 import { countText } from '../../../../admin/output/rows.ts'
 import { done, type Output, pause, type VerbContext } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
-import { rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import { rowOf } from '../../../amqp/admin/commands/vhost-rows.ts'
 import type { TailPart } from '../../model/types/admin-reports.ts'
 import { sessionCalls } from '../calls.ts'
 import { messageCells } from './message-cells.ts'

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import { wordOf } from '../../../../base/written/values.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
-import { requestedPage } from '../../../amqp/admin/requests/host-page.ts'
+import { requestedPage } from '../../../amqp/admin/requests/vhost-page.ts'
 import { jsonHandlers, roleCheck } from '../../../contract/admin-handlers.ts'
 import type { AdminParts } from '../../../contract/management.ts'
 import { checkEditable, checkImport } from '../../model/devices/device-files.ts'

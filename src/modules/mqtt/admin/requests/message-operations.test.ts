@@ -5,7 +5,7 @@ import { DEMAND_SHIFT, ROUTED } from '../../../amqp/model/types/outcome.ts'
 import { PERMIT_ALL } from '../../model/types/permit.ts'
 import { SessionsFixture } from '../../test-kit/test-sessions.ts'
 import { messageOperations } from './message-operations.ts'
-import type { SessionAdminRequest } from './session-visit.ts'
+import type { SessionAdminRequest } from './session-admin-request.ts'
 
 describe('the publish of a tool', () => {
   it('fails without the copies that its topic demands', async () => {

@@ -1,10 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
 import { ReportSlices } from '../../../../broker/admin/reports/report-page.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { readCount } from '../../../amqp/admin/requests/host-fields.ts'
-import { requestedPage } from '../../../amqp/admin/requests/host-page.ts'
+import { readCount } from '../../../amqp/admin/requests/vhost-fields.ts'
+import { requestedPage } from '../../../amqp/admin/requests/vhost-page.ts'
 import { contentOf, shownBytesOf } from '../../../amqp/admin/requests/message-content.ts'
-import { BROWSED_BYTES_MAX } from '../../../amqp/model/types/host-reports.ts'
+import { BROWSED_BYTES_MAX } from '../../../amqp/model/types/vhost-reports.ts'
 import { DEMAND_SHIFT } from '../../../amqp/model/types/outcome.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
 import type { DeviceMessage, RetainedDeletion } from '../../model/types/admin-reports.ts'
@@ -12,7 +12,7 @@ import { SESSION_FORMAT } from '../../model/types/names.ts'
 import { qosOf } from '../../model/types/options.ts'
 import type { RetainedBranch } from '../../model/types/reports.ts'
 import { filterOf, topicNameOf } from './message-fields.ts'
-import type { SessionAdminRequest, SessionOperations } from './session-visit.ts'
+import type { SessionAdminRequest, SessionOperations } from './session-admin-request.ts'
 
 type RequestName =
   `TERN_${'LIST_RETAINED_BRANCHES' | 'LIST_RETAINED' | 'DELETE_RETAINED' | 'PUBLISH_TO_SESSIONS'}`

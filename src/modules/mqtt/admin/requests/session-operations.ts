@@ -1,13 +1,13 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
-import { readEnumField } from '../../../amqp/admin/requests/host-fields.ts'
-import { requestedPage } from '../../../amqp/admin/requests/host-page.ts'
+import { readEnumField } from '../../../amqp/admin/requests/vhost-fields.ts'
+import { requestedPage } from '../../../amqp/admin/requests/vhost-page.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
 import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
 import { NO_EXPIRY_SECONDS } from '../../model/types/client.ts'
 import type { SessionReport } from '../../model/types/reports.ts'
-import type { SessionOperations } from './session-visit.ts'
+import type { SessionOperations } from './session-admin-request.ts'
 
 type RequestName =
   | `TERN_LIST_${'SESSIONS' | 'SESSION_FILTERS' | 'SHARED_FILTERS'}`

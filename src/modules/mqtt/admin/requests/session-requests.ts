@@ -6,7 +6,7 @@ import { deviceCalls, sessionCalls } from '../calls.ts'
 import { deviceHandlers } from './device-requests.ts'
 import { messageOperations } from './message-operations.ts'
 import { sessionOperations } from './session-operations.ts'
-import { SessionAdminRequest, type SessionOperations } from './session-visit.ts'
+import { SessionAdminRequest, type SessionOperations } from './session-admin-request.ts'
 import { Tails } from './tails.ts'
 
 export const mqttRequests: AdminRequests = {

@@ -7,7 +7,7 @@ import { mqttModel } from '../../model/mqtt-model.ts'
 import type { DeviceMessage, TailPart } from '../../model/types/admin-reports.ts'
 import { hasRetain, qosOf } from '../../model/types/options.ts'
 import { filterOf } from './message-fields.ts'
-import type { SessionAdminRequest } from './session-visit.ts'
+import type { SessionAdminRequest } from './session-admin-request.ts'
 
 const TAILS_MAX = 32
 

@@ -1,7 +1,7 @@
 import type { Caller } from '../../../../access/caller.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { DEFAULT_VHOST } from '../../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
 import { OptionalWebSocket } from '../../../../transport/websocket/optional-websocket.ts'
 import { amqpModel } from '../../../amqp/model/amqp-model.ts'
 import { SendWindow, type WindowOwner } from '../../../contract/send-window.ts'

@@ -1,11 +1,11 @@
-import { clearList } from '../../../../base/empty.ts'
+import { clearList } from '../../../../base/clear-list.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { type Route, type Session, Share, type Subscriber, type Subscription } from '../state/session.ts'
 import { applySubscriptionOptions, NO_LOCAL, qosOf } from '../types/options.ts'
 import type { DropReason } from '../types/reports.ts'
-import { MessageCopies } from './copies.ts'
-import type { SharedSubscription } from './dealer.ts'
+import { MessageCopies } from './message-copies.ts'
+import type { SharedSubscription } from './shared-subscription.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 
 /** A socket takes this much at once. Larger copies stay in memory, so only some are sent directly; the rest queue. */

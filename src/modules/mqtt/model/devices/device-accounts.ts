@@ -1,6 +1,6 @@
 import type { AccessControl } from '../../../../access/access-control.ts'
 import type { Principal } from '../../../../auth/authority.ts'
-import type { VhostAccounts } from '../../../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../../../auth/vhost-accounts.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { mqttModel } from '../mqtt-model.ts'
 import { type DeviceRule, NO_RULES, PATTERNS_SECTION, rulesIn, sectionOf } from './device-rules.ts'

@@ -1,5 +1,5 @@
 import type { CallerSource } from '../../../../access/caller.ts'
-import { VhostLogin } from '../../../../access/host-login.ts'
+import { VhostLogin } from '../../../../access/vhost-login.ts'
 import { WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { DeviceAccounts, type DeviceParts } from './device-accounts.ts'

@@ -1,4 +1,4 @@
-import { ShardedMap } from '../../../../base/split-map.ts'
+import { ShardedMap } from '../../../../base/sharded-map.ts'
 import { levelEnd, matches } from '../types/names.ts'
 
 const FEW_CHILDREN = 16_384

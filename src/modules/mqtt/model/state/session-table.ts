@@ -1,5 +1,5 @@
-import { ShardedMap } from '../../../../base/split-map.ts'
-import { SubscriptionIndex } from './filters.ts'
+import { ShardedMap } from '../../../../base/sharded-map.ts'
+import { SubscriptionIndex } from './subscription-index.ts'
 import { type BaseParts, JOURNAL_KINDS, QUEUE_NAMESPACES } from './parts.ts'
 import { Session, type Subscription } from './session.ts'
 

@@ -1,6 +1,6 @@
 // The JSON responses about MQTT sessions and messages (docs/protocol/requests.md#mqtt-sessions).
 
-import type { JsonTable, MessageContent } from '../../../amqp/model/types/host-reports.ts'
+import type { JsonTable, MessageContent } from '../../../amqp/model/types/vhost-reports.ts'
 
 export const SESSION_ORDERS = ['name', 'backlog', 'bytes', 'dropped', 'subscriptions'] as const
 

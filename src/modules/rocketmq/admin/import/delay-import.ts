@@ -9,7 +9,7 @@ import { isSystemTopic } from '../../../../protocol/model/names.ts'
 import type { ImportJob } from './import-job.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import { recallKeyOf, type SourceDelay, type SourceDelays, timerIdOf } from './source-delays.ts'
-import { ImportedDelays } from './taken-delays.ts'
+import { ImportedDelays } from './imported-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 
 /** Maximum time for which the import waits for the timers that are about to be delivered at the source. */

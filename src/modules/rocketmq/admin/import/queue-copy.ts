@@ -10,7 +10,7 @@ import type { SkippedItem } from './import-report.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import type { QueueRange, SourceBroker } from './source-broker.ts'
 import { readBatch } from './source-reader.ts'
-import type { ImportedDelays } from './taken-delays.ts'
+import type { ImportedDelays } from './imported-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 
 const MISMATCH_REASON =

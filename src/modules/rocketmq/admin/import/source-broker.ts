@@ -1,5 +1,5 @@
 import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
-import { type BrokerContents, fetchBrokerContents } from '../../../../admin/cluster-file/held-state.ts'
+import { type BrokerContents, fetchBrokerContents } from '../../../../admin/cluster-file/broker-contents.ts'
 import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
 import { decodeConsumerOffsets } from '../../../../protocol/body/consumer-offsets-body.ts'
 import { type CommittedRange, decodeCommittedRanges } from '../../../../protocol/body/import-bodies.ts'

@@ -1,6 +1,6 @@
 import { countText } from '../../../../admin/output/rows.ts'
 import { groupReportsAt } from '../../../../admin/reports/broker-reports.ts'
-import { ReportingCluster } from '../../../../admin/reports/survey.ts'
+import { ReportingCluster } from '../../../../admin/reports/reporting-cluster.ts'
 import { decodePopCheckPoint, PopTag } from '../../../../protocol/body/pop-check-point.ts'
 import type { MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'

@@ -3,7 +3,7 @@ import { mapConcurrently, splitIntoRequests } from '../../../../admin/cluster/ma
 import { putTopicsOfGroup } from '../../../../admin/cluster-file/broker-plan.ts'
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
-import type { BrokerContents } from '../../../../admin/cluster-file/held-state.ts'
+import type { BrokerContents } from '../../../../admin/cluster-file/broker-contents.ts'
 import {
   type FileTopic,
   hasOtherKafka,

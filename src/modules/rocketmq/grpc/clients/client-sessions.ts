@@ -1,4 +1,4 @@
-import { MultiMap } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/multi-map.ts'
 import { runToEnd } from '../../../../base/steps.ts'
 import type { ConnectionBudget } from '../../../../transport/connection-budget.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'

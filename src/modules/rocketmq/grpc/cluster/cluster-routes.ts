@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import { withTimeout } from '../../../../base/in-time.ts'
+import { withTimeout } from '../../../../base/with-timeout.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Cluster } from '../../../../cluster/cluster.ts'
 import type { PlacedGroup, Placement } from '../../../../cluster/placement.ts'

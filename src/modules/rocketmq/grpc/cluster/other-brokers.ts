@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Host } from '../../../../base/host.ts'
-import { withTimeout } from '../../../../base/in-time.ts'
+import { withTimeout } from '../../../../base/with-timeout.ts'
 import { type PeerCalls, PeerRefusal } from '../../../../cluster/peer-calls.ts'
 import type { PlacedGroup } from '../../../../cluster/placement.ts'
 import { MASTER_ID } from '../../../../protocol/model/master-id.ts'

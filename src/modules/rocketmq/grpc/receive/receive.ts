@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
-import { MultiMap } from '../../../../base/set-table.ts'
+import { MultiMap } from '../../../../base/multi-map.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { isReadable } from '../../../../protocol/model/permission.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'

@@ -8,7 +8,7 @@ import { IMPORTED, importMarkText, NO_OWN } from '../../../../protocol/message/i
 import { COPIED_FROM } from '../../../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
-import { ResponseRecordCursor } from '../../../../protocol/message/record-run.ts'
+import { ResponseRecordCursor } from '../../../../protocol/message/response-record-cursor.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'

@@ -39,7 +39,7 @@ import { GUARANTEED_IN_FLIGHT, type InFlight } from './check-points/in-flight.ts
 import type { PopQueue } from './check-points/pop-queue.ts'
 import { aliasOf } from './pop-alias.ts'
 import type { PopOrder } from './pop-order.ts'
-import { type PopQuery, PopQueueSelector } from './pop-places.ts'
+import { type PopQuery, PopQueueSelector } from './pop-queue-selector.ts'
 import { type PopRequest, PopResult, type QueueToRead, type ValidatedPop } from './pop-request.ts'
 import type { UnreadQueues } from './unread-queues.ts'
 

@@ -1,4 +1,4 @@
-import { DeadlineBuckets } from '../../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../../base/deadline-buckets.ts'
 import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
 /** A waiting pop or notification request. `Waiting` is what the gateway needs to continue it. */

@@ -1,4 +1,4 @@
-import { DeadlineBuckets } from '../../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../../base/deadline-buckets.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { HeapBudget, HeapEstimators } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger, Random, Timer } from '../../../../base/host.ts'

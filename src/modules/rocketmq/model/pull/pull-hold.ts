@@ -1,4 +1,4 @@
-import { LinkedList, ListNode } from '../../../../base/chain.ts'
+import { LinkedList, ListNode } from '../../../../base/linked-list.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
 /** A pull that waits for a message. `Waiting` is what the gateway needs to continue it. */

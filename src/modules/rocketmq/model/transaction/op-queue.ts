@@ -9,7 +9,7 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { TopicQueues } from '../../../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { TransactionEndState } from './endings.ts'
+import type { TransactionEndState } from './recent-outcomes.ts'
 
 /** What happened to the half messages that an op message lists. */
 export type OpKind = TransactionEndState | 'COPIED'

@@ -1,4 +1,4 @@
-import { RecentOutcomes, type TransactionEndState } from './endings.ts'
+import { RecentOutcomes, type TransactionEndState } from './recent-outcomes.ts'
 import type { HalfMessage } from './half-message.ts'
 
 /** How to handle a request to end a transaction. */

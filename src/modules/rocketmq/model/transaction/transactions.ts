@@ -19,7 +19,7 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { TransactionEndState } from './endings.ts'
+import type { TransactionEndState } from './recent-outcomes.ts'
 import type { HalfMessage } from './half-message.ts'
 import { type EndRequest, HalfMessages } from './half-messages.ts'
 import { ObsoleteParkedCleaner } from './obsolete-parked.ts'

@@ -28,7 +28,7 @@ import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../../protocol/model/data-version.ts'
-import { ConsumeQueueQuery } from '../../model/admin/queue-range.ts'
+import { ConsumeQueueQuery } from '../../model/admin/consume-queue-query.ts'
 
 export const brokerInfoRequests = {
   GET_BROKER_RUNTIME_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),

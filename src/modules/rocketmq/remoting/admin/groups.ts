@@ -18,7 +18,7 @@ import {
 import { GroupAdmin } from '../../model/admin/group-admin.ts'
 import { encodeGroupForbidden } from '../../model/bodies/group-subscription.ts'
 import { groupConfigAccesses, groupListAccesses } from '../guard/body-rights.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTableEncoder } from '../reply/whole-tables.ts'
 import { changeResponse } from './change-response.ts'

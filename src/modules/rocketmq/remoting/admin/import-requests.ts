@@ -20,7 +20,7 @@ import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { CommittedRecords } from '../../model/import/committed-records.ts'
 import { ImportSearch } from '../../model/import/import-search.ts'
 import { ImportedRecords } from '../../model/import/imported-records.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 
 export const importRequests = {
   // These need the cluster permission, because they concern all consumer groups.

@@ -8,7 +8,7 @@ import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { recordStampOf } from '../../../../protocol/message/record-stamp.ts'
 import { permittedByKey } from '../../model/admin/permitted-query.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 
 /** Field that marks a key as a unique key (MixAll.UNIQUE_MSG_QUERY_FLAG). */
 const UNIQUE_KEY_FLAG = '_UNIQUE_KEY_QUERY'

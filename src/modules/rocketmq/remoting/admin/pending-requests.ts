@@ -23,7 +23,7 @@ import { countPending } from '../../model/admin/pending-counts.ts'
 import { countDelays, listDelays } from '../../model/admin/pending-delays.ts'
 import { listTransactions } from '../../model/admin/pending-transactions.ts'
 import { kindOfRecord } from '../../model/admin/record-kind.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { listKafkaTransactions, listOldestPerQueue } from './kafka-transactions.ts'
 
 export const pendingRequests = {

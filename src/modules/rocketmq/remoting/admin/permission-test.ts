@@ -8,7 +8,7 @@ import { parseResourcePattern } from '../../../../auth/resource.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import type { SourceAddresses } from '../guard/sources.ts'
+import type { SourceAddresses } from '../guard/source-addresses.ts'
 
 export const permissionTestRequests = {
   TERN_TEST_PERMISSION: asQuery(onCluster('Get')),

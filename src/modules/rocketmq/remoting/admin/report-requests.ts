@@ -17,7 +17,7 @@ import { type ReportDetail, reportDetails } from '../../../../protocol/body/repo
 import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ParkedCount } from '../../model/admin/parked-count.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { BODY_BYTES_MAX, tableTooLargeError } from '../reply/whole-tables.ts'
 
 const rightToListAll = unlessVisibleOnly(onCluster('Get'))

@@ -42,7 +42,7 @@ import {
 } from '../../../../protocol/model/topic-config.ts'
 import { TopicAdmin, type TopicChange } from '../../model/admin/topic-admin.ts'
 import { topicListAccesses } from '../guard/body-rights.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTableEncoder } from '../reply/whole-tables.ts'
 import { changeResponse } from './change-response.ts'

@@ -7,7 +7,7 @@ import { AUDIT_PARTS, encodeAuditPage } from '../../../../protocol/body/audit-en
 import { encodeLeaderChanges } from '../../../../protocol/body/leader-changes.ts'
 import type { HandlersByCode } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { withoutKeys } from './entry-texts.ts'
 
 export const historyRequests = {

@@ -13,7 +13,7 @@ import { StaticTopics } from '../static-topics/static-topics.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 import { ask } from '../test-kit/test-request.ts'
 import { queueOffsetHandlers } from './offsets.ts'
-import { PendingEndOffsets } from './start-ends.ts'
+import { PendingEndOffsets } from './pending-end-offsets.ts'
 
 /** Opens a gateway with three messages in queue 0, stored one second apart. */
 async function setUp(

@@ -16,8 +16,8 @@ import type { RemotingConnection } from '../../../../remoting/remoting-connectio
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
-import type { NewGroupStartOffsets } from './group-starts.ts'
-import type { PendingEndOffsets } from './start-ends.ts'
+import type { NewGroupStartOffsets } from './new-group-start-offsets.ts'
+import type { PendingEndOffsets } from './pending-end-offsets.ts'
 
 export const offsetRequests = {
   QUERY_CONSUMER_OFFSET: asQuery(onConsumed(...READS), { atSlave: 'copied' }),

@@ -9,7 +9,7 @@ import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
 import type { NotificationWaiter } from '../../model/pop/pop-notifications.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 
 export const popPollingRequests = {
   NOTIFICATION: asQuery(onConsumed('Sub'), { atSlave: 'write', atMember: 'poll', isLongPoll: true }),

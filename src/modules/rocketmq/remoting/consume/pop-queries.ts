@@ -6,7 +6,7 @@ import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { GroupQueue } from '../../model/pop/pop-order.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 
 export const popQueryRequests = {
   PEEK_MESSAGE: asQuery(onConsumed('Sub'), { audit: 'reads', atSlave: 'write' }),

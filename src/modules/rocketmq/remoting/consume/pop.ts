@@ -13,7 +13,7 @@ import { retryLimitOf } from '../../model/pop/check-points/retry-limit.ts'
 import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
 import type { PopWaiter } from '../../model/pop/pop-requests.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { litePopFieldsOf, litePopOf, popFieldsOf, popRequestOf } from './pop-fields.ts'
 
 export const popMessageRequests = {

@@ -22,7 +22,7 @@ import { ALL_CODES, allRequests } from '../../../../server/test-kit/test-request
 import { amqpCalls } from '../../../amqp/admin/calls.ts'
 import { encodeBatchAcks } from '../../model/bodies/batch-ack.ts'
 import { RequestGuard } from './request-guard.ts'
-import { SourceAddresses } from './sources.ts'
+import { SourceAddresses } from './source-addresses.ts'
 
 interface Entry {
   readonly resource: string

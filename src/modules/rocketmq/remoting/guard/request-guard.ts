@@ -13,7 +13,7 @@ import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts
 import { SignatureCheck } from '../../../../protocol/frame/signature-check.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../../remoting/request-dispatcher.ts'
-import type { SourceAddresses, SourcePeer } from './sources.ts'
+import type { SourceAddresses, SourcePeer } from './source-addresses.ts'
 
 /** Maximum length of an access key. */
 const ACCESS_KEY_LENGTH_MAX = 256

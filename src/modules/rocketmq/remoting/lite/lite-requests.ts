@@ -18,7 +18,7 @@ import { readingLiteSubscriptions } from '../../model/lite/lite-subscription.ts'
 import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { ClientChannels } from '../clients/client-channels.ts'
 import { liteSubscriptionAccesses } from '../guard/body-rights.ts'
-import type { SenderPermissions } from '../guard/senders.ts'
+import type { SenderPermissions } from '../guard/sender-permissions.ts'
 
 export const liteRequests = {
   LITE_SUBSCRIPTION_CTL: asTraffic({ ofBody: liteSubscriptionAccesses }),

@@ -1,7 +1,7 @@
 import { asRecovery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../../cluster/cluster.ts'
-import { decodeRecoverGroupRequest } from '../../../../protocol/body/recovery-order.ts'
+import { decodeRecoverGroupRequest } from '../../../../protocol/body/recover-group-request.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 

@@ -12,7 +12,7 @@ import {
 } from '../../../../protocol/frame/remoting-command.ts'
 import { ConnectionBudget } from '../../../../transport/connection-budget.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
-import { SourceAddresses } from '../guard/sources.ts'
+import { SourceAddresses } from '../guard/source-addresses.ts'
 import { RequestTable } from '../requests.ts'
 import { RocketmqGateway } from '../rocketmq-gateway.ts'
 

@@ -2,8 +2,8 @@ import { testAccess } from '../../../../access/test-kit/test-access.ts'
 import type { Peer } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { type HandlersByCode, Request, type Response } from '../../../../protocol/frame/request.ts'
-import { SenderPermissions } from '../guard/senders.ts'
-import { SourceAddresses } from '../guard/sources.ts'
+import { SenderPermissions } from '../guard/sender-permissions.ts'
+import { SourceAddresses } from '../guard/source-addresses.ts'
 
 /**
  * Calls a handler of a family as the dispatcher does.

@@ -1,4 +1,4 @@
-import { GUEST } from '../../../../../auth/host-accounts.ts'
+import { GUEST } from '../../../../../auth/vhost-accounts.ts'
 import { USERS_PER_COMMIT } from '../../../../../auth/user-directory.ts'
 import { type ErrorKind, MqError, messageOf } from '../../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../../base/heap-budget.ts'

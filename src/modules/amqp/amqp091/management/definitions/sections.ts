@@ -1,5 +1,5 @@
-import { GUEST } from '../../../../../auth/host-accounts.ts'
-import { readPermission, readTopicPermission } from '../../../../../auth/host-grants.ts'
+import { GUEST } from '../../../../../auth/vhost-accounts.ts'
+import { readPermission, readTopicPermission } from '../../../../../auth/vhost-grants.ts'
 import { permissionBytesOf, USER_BYTES } from '../../../../../auth/user-table.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../../base/heap-budget.ts'

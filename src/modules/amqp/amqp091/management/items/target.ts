@@ -1,4 +1,4 @@
-import type { VhostAccounts } from '../../../../../auth/host-accounts.ts'
+import type { VhostAccounts } from '../../../../../auth/vhost-accounts.ts'
 import type { Broker } from '../../../../../broker/broker.ts'
 import type { Cluster } from '../../../../../cluster/cluster.ts'
 import type { IgnoredRequestLog } from '../../../../contract/ignored.ts'

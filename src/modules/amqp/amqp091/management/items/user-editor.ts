@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { GUEST, VHOST_USERS } from '../../../../../auth/host-accounts.ts'
+import { GUEST, VHOST_USERS } from '../../../../../auth/vhost-accounts.ts'
 import {
   fullPermission,
   NO_GRANTS,
@@ -8,7 +8,7 @@ import {
   VHOST_ACTIONS,
   type VhostGrants,
   type VhostPermission,
-} from '../../../../../auth/host-grants.ts'
+} from '../../../../../auth/vhost-grants.ts'
 import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../../auth/salted-hash.ts'
 import type { PasswordHashes } from '../../../../../auth/scram-credentials.ts'
 import { checkUsername, isVhostUser } from '../../../../../auth/user.ts'

@@ -1,4 +1,4 @@
-import type { VhostGrants } from '../../../../../auth/host-grants.ts'
+import type { VhostGrants } from '../../../../../auth/vhost-grants.ts'
 import { checkSaltedHash, SALTED_ALGORITHMS, type SaltedHash } from '../../../../../auth/salted-hash.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'

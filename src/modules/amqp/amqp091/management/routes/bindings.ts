@@ -6,7 +6,7 @@ import type { Binding, DestinationKind } from '../../../model/types/definitions.
 import { NO_FIELDS, type Table, textOf } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { type BindingEnds, bindingJson, readBinding } from '../items/topology-json.ts'
-import type { ApiRequest } from './call.ts'
+import type { ApiRequest } from './api-request.ts'
 import { exchangeOf } from './exchanges.ts'
 import { itemResponse, listInVhosts } from './listing.ts'
 import { queueOf } from './queues.ts'

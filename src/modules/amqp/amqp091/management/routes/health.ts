@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { MqError } from '../../../../../base/errors.ts'
-import type { ApiRequest } from './call.ts'
+import type { ApiRequest } from './api-request.ts'
 import { listenersOf } from './overview.ts'
 import { json } from './responses.ts'
 import { type Route, route } from './route.ts'

@@ -10,7 +10,7 @@ import { type PageQuery, pageOf } from '../../../model/listing.ts'
 import type { Binding } from '../../../model/types/definitions.ts'
 import { fieldOf, isTable, type Table, type Value } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import type { ApiRequest } from './call.ts'
+import type { ApiRequest } from './api-request.ts'
 import { queryOtherGroups } from './other-groups.ts'
 import { ApiError, json, longJson } from './responses.ts'
 

@@ -4,9 +4,9 @@ import { MqError } from '../../../../../base/errors.ts'
 import type { Connection } from '../../../../../base/host.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { sizeText } from '../../../../../base/written/amounts.ts'
-import { discardLink, linkToGroup } from '../../../../contract/passed-clients.ts'
+import { discardLink, linkToGroup } from '../../../../contract/proxied-clients.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
-import type { ApiRequest } from './call.ts'
+import type { ApiRequest } from './api-request.ts'
 import { ApiError } from './responses.ts'
 
 const REQUEST_HEADERS = ['authorization', 'content-type', 'x-reason']

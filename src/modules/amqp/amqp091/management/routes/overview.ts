@@ -4,7 +4,7 @@ import { rabbitNodeStatsOf } from '../../../../../broker/admin/reports/node-figu
 import { amqpModel } from '../../../model/amqp-model.ts'
 import { EXCHANGE_TYPES } from '../../../model/routing/exchange-types.ts'
 import { isTable, type Table } from '../../../model/types/table.ts'
-import type { ApiRequest } from './call.ts'
+import type { ApiRequest } from './api-request.ts'
 import { selectedConnections } from './connections.ts'
 import { itemResponse, list } from './listing.ts'
 import { queryOtherGroups } from './other-groups.ts'

@@ -1,5 +1,5 @@
 import type { HttpResponse } from '../../../../../base/http-server.ts'
-import type { ApiRequest, Role } from './call.ts'
+import type { ApiRequest, Role } from './api-request.ts'
 
 interface RouteOptions {
   /** The audit log category. Default: `changes`, and no entry for a GET. */

@@ -1,4 +1,4 @@
-import { fullPermission } from '../../../../../auth/host-grants.ts'
+import { fullPermission } from '../../../../../auth/vhost-grants.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { rabbitNodeNameOf } from '../../../../../broker/admin/reports/node-figures.ts'
@@ -12,7 +12,7 @@ import {
   VHOST_SETTING_DEFAULTS,
   vhostJson,
 } from '../items/topology-json.ts'
-import type { ApiRequest } from './call.ts'
+import type { ApiRequest } from './api-request.ts'
 import { itemResponse, list } from './listing.ts'
 import { otherGroups, queryGroup } from './other-groups.ts'
 import { ApiError, created, NO_CONTENT } from './responses.ts'

@@ -15,8 +15,8 @@ import {
 } from './branch-calls.ts'
 import { Branches } from './branches.ts'
 import { participantsOf } from './participants.ts'
-import { RetryTimers } from './reminders.ts'
-import { TransactionSlotState } from './transaction-cargo.ts'
+import { RetryTimers } from './retry-timers.ts'
+import { TransactionSlotState } from './transaction-slot-state.ts'
 
 /** After this time without progress, a commit is resent, and a prepared branch asks for its outcome. */
 const REPEAT_MS = 1000

@@ -2,9 +2,9 @@ import { MqError } from '../../../../../base/errors.ts'
 import { type LiteRules, liteRulesOf } from '../../../../../protocol/model/lite-attributes.ts'
 import type { LightIndex } from '../index/light-index.ts'
 import type { LiteParts } from '../index/lite-parts.ts'
-import type { InFlightBatches } from './flights.ts'
+import type { InFlightBatches } from './in-flight-batches.ts'
 import type { LightReader } from './light-reader.ts'
-import type { LongPolls } from './polls.ts'
+import type { LongPolls } from './long-polls.ts'
 import type { Subscribers } from './subscribers.ts'
 
 /** Dependencies shared by the consume requests for light queues (lite topics and LMQs). */

@@ -1,4 +1,4 @@
-import { MultiMap } from '../../../../../base/set-table.ts'
+import { MultiMap } from '../../../../../base/multi-map.ts'
 import { forEachInSteps, type Steps } from '../../../../../base/steps.ts'
 import { parseLightName } from '../../../../../protocol/model/lite-names.ts'
 import type { LightQueue } from '../index/light-queue.ts'

@@ -1,4 +1,4 @@
-import { ShardedMap } from '../../../../../base/split-map.ts'
+import { ShardedMap } from '../../../../../base/sharded-map.ts'
 import { LightQueue } from './light-queue.ts'
 
 /** How far a consume queue is indexed, and the log position of its last message that belongs to a light queue. */

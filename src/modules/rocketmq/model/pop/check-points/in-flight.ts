@@ -1,4 +1,4 @@
-import { DeadlineBuckets } from '../../../../../base/due-ticks.ts'
+import { DeadlineBuckets } from '../../../../../base/deadline-buckets.ts'
 import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import { PopCheckPoint } from './check-point.ts'
 import { PopQueue, type TakenMessages } from './pop-queue.ts'

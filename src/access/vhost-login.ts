@@ -1,0 +1,125 @@
+import type { Principal } from '../auth/authority.ts'
+import { GUEST, type VhostAccounts } from '../auth/vhost-accounts.ts'
+import type { VhostAction } from '../auth/vhost-grants.ts'
+import type { VhostRights } from '../auth/vhost-rights.ts'
+import { matchesHash } from '../auth/salted-hash.ts'
+import type { AccessControl } from './access-control.ts'
+import { Caller, type CallerSource } from './caller.ts'
+import { isSameSecret, matchesScram, WRONG_CREDENTIALS } from './passwords.ts'
+
+export interface LoginParts {
+  readonly access: AccessControl
+  readonly accounts: VhostAccounts
+  /** Whether the client still waits for the login. Checked before a costly password hash. Default: true. */
+  readonly isWanted?: () => boolean
+}
+
+/** A client's credentials: a password, or the name in a verified client certificate. */
+export type LoginProof =
+  | { readonly user: string; readonly password: string }
+  | { readonly user: string; readonly isCertified: true }
+
+/** As in RabbitMQ, an anonymous client is the guest with the default password. */
+export const ANONYMOUS: LoginProof = { user: GUEST.name, password: GUEST.secret }
+
+interface Session {
+  readonly proof: LoginProof
+  readonly ip: string
+}
+
+/** A user's login for virtual hosts. Each check looks the user up again, so changes affect open connections. */
+export class VhostLogin {
+  readonly name: string
+  /** Applies the quotas, the audit log and the topic permissions for this user. */
+  readonly caller: Caller
+  readonly #accounts: VhostAccounts
+  /** The credentials and IP address, kept to recheck the login. Undefined if it covers a single request. */
+  readonly #session: Session | undefined
+  #user: Principal | undefined
+  /** Undefined once the login has ended. */
+  #rights: VhostRights | undefined
+
+  /** Checks the credentials and logs the user in. @throws AccessDenied, which is logged */
+  static async open(parts: LoginParts, source: CallerSource, proof: LoginProof): Promise<VhostLogin> {
+    const { access, accounts, isWanted = () => true } = parts
+    const caller = new Caller(access, source)
+    const user = accounts.principal(proof.user)
+    const isProven =
+      isValidProof(proof, user) ||
+      ('password' in proof && (await matchesScram({ keys: accounts.keys, isWanted }, user, proof.password)))
+    if (!user || !isProven) throw caller.deny(WRONG_CREDENTIALS)
+    const refusal = accounts.refusalOf(user, source.ip)
+    if (refusal !== undefined) throw caller.deny(refusal)
+    caller.logIn(user)
+    return new VhostLogin(accounts, caller, user, { proof, ip: source.ip })
+  }
+
+  /** Creates the login for one signed request. If authentication is off, the caller has all rights. */
+  static of({ access, accounts }: LoginParts, caller: Caller): VhostLogin {
+    return new VhostLogin(accounts, caller, access.authority ? accounts.principal(caller.user ?? '') : GUEST)
+  }
+
+  private constructor(
+    accounts: VhostAccounts,
+    caller: Caller,
+    user: Principal | undefined,
+    session?: Session,
+  ) {
+    this.name = user?.name ?? ''
+    this.caller = caller
+    this.#accounts = accounts
+    this.#session = session
+    this.#user = user
+    this.#rights = user && accounts.rightsOf(user)
+  }
+
+  /** Becomes false permanently when the user is deleted or disabled, or its password changes. */
+  get isValid(): boolean {
+    return this.#currentRights() !== undefined
+  }
+
+  get tags(): readonly string[] {
+    return this.#currentRights()?.tags ?? []
+  }
+
+  hasTag(tag: string): boolean {
+    return this.tags.includes(tag)
+  }
+
+  mayEnter(vhost: string): boolean {
+    return this.#currentRights()?.mayEnter(vhost) === true
+  }
+
+  /** Checks a permission for a queue or exchange. The default exchange is named `amq.default` here. */
+  may(action: VhostAction, vhost: string, name: string): boolean {
+    return this.#currentRights()?.may(action, vhost, name) === true
+  }
+
+  /** Whether the user may publish (`write`) or bind (`read`) with this key at a topic exchange. */
+  mayRoute(action: 'write' | 'read', vhost: string, exchange: string, key: string): boolean {
+    return this.#currentRights()?.mayRoute(action, vhost, exchange, key) === true
+  }
+
+  #currentRights(): VhostRights | undefined {
+    if (!this.#session || !this.#rights) return this.#rights
+    const user = this.#accounts.principal(this.name)
+    if (user !== this.#user) this.#rights = user && this.#renewRights(user, this.#session)
+    return this.#rights
+  }
+
+  /** Rechecks the login of a changed user. An import that only changes the password's salt must not end it. */
+  #renewRights(user: Principal, { ip, proof }: Session): VhostRights | undefined {
+    const isProven = user.secret === this.#user?.secret || isValidProof(proof, user)
+    if (!isProven || this.#accounts.refusalOf(user, ip) !== undefined) return undefined
+    this.#user = user
+    this.caller.logIn(user)
+    return this.#accounts.rightsOf(user)
+  }
+}
+
+function isValidProof(proof: LoginProof, user: Principal | undefined): boolean {
+  if (!('password' in proof)) return user?.isInner !== true
+  const hash = user?.hashes?.salted
+  const { password } = proof
+  return password !== '' && (hash ? matchesHash(hash, password) : isSameSecret(password, user?.secret ?? ''))
+}

@@ -1,0 +1,10 @@
+import type { VerbContext } from '../verb.ts'
+import { ReportingCluster } from './reporting-cluster.ts'
+
+export type HistoryContext = Pick<VerbContext, 'clock' | 'cluster' | 'signal' | 'warn'>
+
+/** Returns a context with short broker timeouts, for history lists that are read during incidents. */
+export function withShortTimeouts(context: VerbContext): HistoryContext {
+  const { clock, signal, warn } = context
+  return { clock, signal, warn, cluster: new ReportingCluster(context) }
+}

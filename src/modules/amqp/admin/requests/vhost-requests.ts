@@ -1,0 +1,35 @@
+import { jsonHandlers } from '../../../contract/admin-handlers.ts'
+import type { AdminRequests } from '../../../contract/management.ts'
+import { queueCensus } from '../../model/queue-census.ts'
+import type { QueueReport } from '../../model/types/vhost-reports.ts'
+import { amqpCalls } from '../calls.ts'
+import { bindingOperations } from './binding-operations.ts'
+import { exchangeOperations } from './exchange-operations.ts'
+import { messageOperations } from './message-operations.ts'
+import { queueOperations } from './queue-operations.ts'
+import { vhostOperations } from './vhost-operations.ts'
+import { AdminRequest, type VhostOperation } from './admin-request.ts'
+
+type RequestName = keyof typeof amqpCalls
+
+const operations: Readonly<Record<RequestName, VhostOperation>> = {
+  ...vhostOperations,
+  ...queueOperations,
+  ...messageOperations,
+  ...exchangeOperations,
+  ...bindingOperations,
+  async TERN_REPORT_QUEUES(_, adminRequest): Promise<QueueReport> {
+    const report = await queueCensus(adminRequest.broker)
+    const unattended = report.largest.filter(({ consumers, ready }) => ready > 0 && consumers === 0)
+    return { ...report, largest: unattended.filter(({ queue, vhost }) => adminRequest.maySee(vhost, queue)) }
+  },
+}
+
+export const amqpRequests: AdminRequests = {
+  calls: Object.values(amqpCalls),
+  handlers: (parts) =>
+    jsonHandlers(parts.broker, amqpCalls, (name, request) =>
+      operations[name](request, new AdminRequest(parts, request)),
+    ),
+  visibleQueues: (parts, request) => new AdminRequest(parts, request),
+}

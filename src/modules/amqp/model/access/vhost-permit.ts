@@ -1,0 +1,133 @@
+import type { VhostLogin } from '../../../../access/vhost-login.ts'
+import { topicAccess } from '../../../../auth/accesses.ts'
+import { VHOST_ACTIONS, type VhostAction } from '../../../../auth/vhost-grants.ts'
+import { destinationAt, isTemporary } from '../jms-message/destination.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
+import type { Binding, DestinationKind } from '../types/definitions.ts'
+import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
+import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
+import type { Table } from '../types/table.ts'
+import type { VirtualHost } from '../virtual-host.ts'
+
+/** The argument by which a queue or an exchange forwards messages to another exchange. */
+const FORWARDING_ARGUMENTS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchange' } as const
+
+/** The error for a missing permission in a virtual host. */
+export class VhostDenial extends HostError {
+  /** The queue, exchange or topic that was denied, for the audit log. */
+  readonly subject: string
+  readonly action: VhostAction
+
+  constructor(reason: string, subject: string, action: VhostAction) {
+    super('accessRefused', reason)
+    this.subject = subject
+    this.action = action
+  }
+}
+
+export function subjectOf(kind: DestinationKind, name: string): string {
+  return `${kind === 'queue' ? 'Queue' : 'Exchange'}:${name}`
+}
+
+/** Checks a user's permissions in a virtual host, as RabbitMQ does. A refusal is logged and throws `VhostDenial`. */
+export class VhostPermit {
+  readonly login: VhostLogin
+  readonly host: VirtualHost
+
+  constructor(login: VhostLogin, host: VirtualHost) {
+    this.login = login
+    this.host = host
+  }
+
+  /** Whether the user has any permission for a queue or an exchange. */
+  sees(name: string): boolean {
+    return VHOST_ACTIONS.some((action) => this.login.may(action, this.host.name, name || DEFAULT_EXCHANGE))
+  }
+
+  /** Throws unless the user has a permission. Deleting needs `configure`; consuming and purging need `read`. */
+  require(action: VhostAction, kind: DestinationKind, given: string): void {
+    const name = kind === 'exchange' ? given || DEFAULT_EXCHANGE : given
+    if (!this.login.may(action, this.host.name, name)) throw this.#refusal(action, kind, name)
+  }
+
+  checkInspect(kind: DestinationKind, name: string): void {
+    if (!this.sees(name)) this.require('configure', kind, name)
+  }
+
+  checkDeclare(kind: DestinationKind, name: string, declared: Table): void {
+    this.require('configure', kind, name)
+    // Such a queue would receive the late replies for a deleted temporary destination.
+    if (kind === 'queue' && isTemporary(destinationAt({ exchange: '', key: name })))
+      throw new HostError(
+        'accessRefused',
+        `queue name '${name}' has the prefix of the temporary destinations of JMS`,
+      )
+    if (kind === 'queue') this.#checkDeadLetterQueue(name, declared)
+    const target = declared[FORWARDING_ARGUMENTS[kind]]
+    if (typeof target !== 'string' || this.host[`${kind}s`].find(name)) return
+    this.require('read', kind, name)
+    this.require('write', 'exchange', target)
+  }
+
+  /** Checks the permissions to bind or unbind. */
+  checkBind({ destination, key, kind, source }: Binding): void {
+    this.require('write', kind, destination)
+    this.checkSubscribe({ exchange: source, key })
+  }
+
+  checkSubscribe({ exchange, key }: { readonly exchange: string; readonly key: string }): void {
+    this.require('read', 'exchange', exchange)
+    this.#requireKey('read', exchange, key)
+  }
+
+  /** Checks the permission for a RocketMQ or Kafka topic. */
+  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
+    const { caller, name } = this.login
+    if (!caller.mayDo(topicAccess(topic, [action])))
+      throw new VhostDenial(
+        `${action} access to topic '${topic}' refused for user '${name}'`,
+        `Topic:${topic}`,
+        action === 'Pub' ? 'write' : 'read',
+      )
+  }
+
+  checkPublish(exchange: string, key: string): void {
+    this.require('write', 'exchange', exchange)
+    this.#requireKey('write', exchange, key)
+  }
+
+  /** Checks that the user may send a message with this `user_id` property. */
+  checkUserId(userId: string): void {
+    const { login } = this
+    if (userId !== login.name && !login.hasTag('impersonator'))
+      throw invalidRequest(`user_id property set to '${userId}' but authenticated user was '${login.name}'`)
+  }
+
+  audit(request: string, subject: string, details = '', outcome: 'ok' | 'refused' = 'ok'): void {
+    this.login.caller.audit(
+      { request, subject: `Vhost:${this.host.name} ${subject}`, details, outcome },
+      'changes',
+    )
+  }
+
+  /** Checks the permissions for a dead-letter queue, which the broker creates and fills on the user's behalf. */
+  #checkDeadLetterQueue(name: string, { [DEAD_LETTER_QUEUE_ARGUMENT]: rule }: Table): void {
+    if (typeof rule !== 'string' || rule === '' || this.host.queues.find(name)) return
+    const target = deadLetterQueueOf(name, rule)
+    this.require('read', 'queue', name)
+    this.require('configure', 'queue', target)
+    this.require('write', 'queue', target)
+  }
+
+  #requireKey(action: 'write' | 'read', exchange: string, key: string): void {
+    const { exchanges, name } = this.host
+    if (!this.login.mayRoute(action, name, exchange, key) && exchanges.find(exchange)?.type === 'topic')
+      throw this.#refusal(action, 'exchange', exchange, `topic '${key}' in `)
+  }
+
+  #refusal(action: VhostAction, kind: DestinationKind, name: string, part = ''): VhostDenial {
+    const reason = `${action} access to ${part}${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
+    this.login.caller.logRefusal(reason)
+    return new VhostDenial(reason, subjectOf(kind, name), action)
+  }
+}

@@ -1,0 +1,69 @@
+import type { AccessDenied, Caller } from '../../../../access/caller.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Request } from '../../../../protocol/frame/request.ts'
+import { requireLoaded, requireLocalVhost, requirePort } from '../../../amqp/admin/requests/admin-request.ts'
+import type { AdminParts } from '../../../contract/management.ts'
+import { DeviceGate } from '../../model/devices/device-gate.ts'
+import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import type { Sender } from '../../model/types/protocol-bridge.ts'
+import { PERMIT_ALL } from '../../model/types/permit.ts'
+
+/** The handlers of MQTT admin requests, by request name. Each returns its response body. */
+export type SessionOperations<Name extends string> = Readonly<
+  Record<Name, (request: Request, adminRequest: SessionAdminRequest) => object | Promise<object>>
+>
+
+/** A stand-in for permission checks. Only MQTT clients publish retained messages, so the name alone decides. */
+const ANY_RETAINED = new QueueMessage()
+
+/** The context of one admin request. Its sender has the rights of an MQTT client without a client id. */
+export class SessionAdminRequest {
+  readonly broker: Broker
+  readonly caller: Caller
+  readonly sender: Sender
+  readonly isRestricted: boolean
+  readonly #parts: AdminParts
+
+  /** @throws MqError noPermission if the request would bypass MQTT's logins; busy while the sessions are loading */
+  constructor(parts: AdminParts, request: Request) {
+    const { access, broker, management, senders } = parts
+    const { config, hostAccounts: accounts } = management
+    const gate = new DeviceGate({ access, accounts, broker, settings: deviceSettingsIn(config.properties()) })
+    const caller = senders.callerOf(request)
+    if (gate.isGuarded && !config.mayChange(request.peer))
+      throw caller.deny(
+        'MQTT has users or rules, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
+      )
+    requireLoaded(broker)
+    requireLocalVhost(broker)
+    const { user = '' } = caller
+    this.broker = broker
+    this.caller = caller
+    this.isRestricted = access.authority !== undefined && !access.authority.principal(user)?.isSuper
+    this.#parts = parts
+    if (this.isRestricted && broker.feature(mqttModel).devices.passwords.get(user) !== undefined)
+      throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
+    const source = senders.sourceOf(request)
+    const own = gate.permitOf(user, '', source)
+    // As for a device, a message must not be bridged to topics or queues that anyone can read.
+    const staysInside = gate.isGuarded && accounts.hasOnlyGuest
+    const permit = this.isRestricted
+      ? own
+      : { ...PERMIT_ALL, hasOpenTopics: own.hasOpenTopics, mayUseExchange: () => !staysInside }
+    this.sender = { clientId: '', user, address: source.ip, permit }
+  }
+
+  mayRead(retainedName: string): boolean {
+    return this.sender.permit.mayReceive(retainedName, ANY_RETAINED)
+  }
+
+  deny(action: string): AccessDenied {
+    return this.caller.deny(`user '${this.sender.user}' may not ${action}`)
+  }
+
+  requirePort(): void {
+    requirePort(this.#parts, 'mqtt', 1883)
+  }
+}
