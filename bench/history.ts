@@ -6,9 +6,9 @@ import { parseArgs } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
-import { keyOf, type TrendStore } from '#ternmq/monitoring/trends/trend-store.ts'
 import { TrendRecorder } from '#ternmq/monitoring/trends/trend-recorder.ts'
 import { TRENDS_FOLDER, trendSettings } from '#ternmq/monitoring/trends/trend-settings.ts'
+import { keyOf, type TrendStore } from '#ternmq/monitoring/trends/trend-store.ts'
 
 const [TOPICS, QUEUES, GROUPS] = [10_000, 5, 2000]
 const SAMPLES = 20

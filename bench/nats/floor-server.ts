@@ -4,8 +4,8 @@
 import { fdatasync, openSync, writeSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { crc32 as crc32OfZlib } from 'node:zlib'
-import { SharedBufferReads } from '#ternmq/base/host/real/shared-buffer-reads.ts'
 import { nativeChecksums } from '#ternmq/base/host/real/native-checksums.ts'
+import { SharedBufferReads } from '#ternmq/base/host/real/shared-buffer-reads.ts'
 import { CHECKSUM_BLOCK_BYTES } from '#ternmq/store/files/read-check.ts'
 import { remotingFrame } from '../peer/remoting.ts'
 

@@ -2,7 +2,6 @@ import { type ErrorKind, errorKinds } from '#ternmq/base/errors.ts'
 import { responseCodeName } from '#ternmq/protocol/frame/response-code.ts'
 import { responseCodeOf } from '#ternmq/remoting/response-code-of.ts'
 import { environmentName, flagName } from '#ternmq/server/config/config.ts'
-import { unsupportedSettingNames } from '#ternmq/server/config/unsupported-settings.ts'
 import {
   mainSettings,
   type SettingName,
@@ -10,6 +9,7 @@ import {
   settingNames,
   settingOf,
 } from '#ternmq/server/config/settings.ts'
+import { unsupportedSettingNames } from '#ternmq/server/config/unsupported-settings.ts'
 
 const SETTINGS_HEAD = ['| setting | default | values | at run time | effect |', '|---|---|---|---|---|']
 

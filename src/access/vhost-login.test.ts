@@ -2,16 +2,16 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AclTable } from '../auth/acl-table.ts'
 import { UserAuthority } from '../auth/authority.ts'
-import { fullPermission, NO_GRANTS, type VhostGrants } from '../auth/vhost-grants.ts'
 import { SALTED_ALGORITHMS, saltedHashOf } from '../auth/salted-hash.ts'
+import { fullPermission, NO_GRANTS, type VhostGrants } from '../auth/vhost-grants.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { VhostPermit } from '../modules/amqp/model/access/vhost-permit.ts'
 import { TestHosts } from '../modules/amqp/test-kit/test-hosts.ts'
-import { VhostLogin } from './vhost-login.ts'
 import { testAccess } from './test-kit/test-access.ts'
 import { testHostAccounts, testUsers } from './test-kit/test-users.ts'
+import { VhostLogin } from './vhost-login.ts'
 
 /** Of the password test12, computed with Python's hashlib. */
 const HASHES = {

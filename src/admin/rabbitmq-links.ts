@@ -1,6 +1,5 @@
 import type { Connection } from '../base/host.ts'
-import type { InputOf, Option } from './option.ts'
-import { flag, text } from './option.ts'
+import { flag, type InputOf, type Option, text } from './option.ts'
 
 /** The source or the target of an import. Each side has its own credentials and certificate authorities. */
 export type ImportSide = 'source' | 'target'

@@ -5,8 +5,7 @@ import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.t
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import type { AlertReading } from './reading.ts'
-import { ratioOf, stateBelowLimit } from './reading.ts'
+import { type AlertReading, ratioOf, stateBelowLimit } from './reading.ts'
 
 export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadLetters']
 

@@ -3,8 +3,8 @@ import type { FormatFeature } from '../base/release.ts'
 import type { AclTable } from './acl-table.ts'
 import type { Authority } from './authority.ts'
 import type { UserChange } from './user.ts'
-import type { UserReplication } from './user-replication.ts'
 import type { UserDirectory } from './user-directory.ts'
+import type { UserReplication } from './user-replication.ts'
 import type { UserTable } from './user-table.ts'
 
 /**

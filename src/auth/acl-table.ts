@@ -44,9 +44,7 @@ export function checkEntryCount(subject: string, count: number): void {
     throw new MqError('busy', `${subject} would have ${count} policy entries, more than ${ENTRIES_MAX}`)
 }
 
-/**
- * Policies of all users, like RocketMQ's AuthorizationMetadataManager. Stored as a metadata table.
- */
+/** Policies of all users, like RocketMQ's AuthorizationMetadataManager. Stored as a metadata table. */
 export class AclTable {
   readonly fileName = 'acls.json'
   readonly journalKind = 'a'
@@ -64,10 +62,7 @@ export class AclTable {
     return this.#acls.get(username)
   }
 
-  /**
-   * Returns the policies whose subject and resource contain these texts, with only the matching
-   * resources.
-   */
+  /** Returns the policies whose subject and resource contain these texts, with only the matching resources. */
   list(subjectFilter = '', resourceFilter = ''): Acl[] {
     const found: Acl[] = []
     for (const [username, policies] of this.#acls) {

@@ -1,5 +1,4 @@
 import type { AclTable } from './acl-table.ts'
-import type { VhostGrants } from './vhost-grants.ts'
 import {
   type Access,
   type Action,
@@ -13,6 +12,7 @@ import {
 import type { PasswordHashes } from './scram-credentials.ts'
 import { isVhostUser, UNREADABLE, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
+import type { VhostGrants } from './vhost-grants.ts'
 
 /** An allow or deny decision with its reason. */
 export interface Verdict {

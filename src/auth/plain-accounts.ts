@@ -116,10 +116,7 @@ class PlainPrincipal implements Principal {
     return this.#remote !== undefined
   }
 
-  /**
-   * Any permission for a topic or group includes reading its properties. Only admins may create and
-   * change them.
-   */
+  /** Any permission for a topic or group includes reading its properties. Only admins may create and change them. */
   mayDo({ resource: { type, name }, anyOf }: Access): boolean {
     if (this.isSuper) return true
     if (type !== 'Topic' && type !== 'Group') return false

@@ -3,8 +3,8 @@ import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 import { AclTable } from './acl-table.ts'
 import { SharedSecretBox } from './shared-secret-box.ts'
 import { UNREADABLE } from './user.ts'
-import type { UserReplication } from './user-replication.ts'
 import { UserEntries, type UserTables } from './user-entries.ts'
+import type { UserReplication } from './user-replication.ts'
 import { USER_BYTES, UserTable } from './user-table.ts'
 
 /** Maximum number of users per catalogue commit, because a commit is prepared in one turn. */

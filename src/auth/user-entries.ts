@@ -2,11 +2,11 @@ import type { UserEntry } from '../protocol/catalogue/access-kinds.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import type { AclTable } from './acl-table.ts'
-import { readGrants } from './vhost-grants.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import type { SharedSecretBox } from './shared-secret-box.ts'
 import { UNREADABLE, USER_STATUSES, USER_TYPES, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
+import { readGrants } from './vhost-grants.ts'
 
 export interface UserTables {
   readonly users: UserTable

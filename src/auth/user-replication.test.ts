@@ -4,11 +4,11 @@ import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { AclTable } from './acl-table.ts'
-import { NO_GRANTS } from './vhost-grants.ts'
 import { saltedHashOf } from './salted-hash.ts'
 import { SecretBox } from './secret-box.ts'
 import { UserReplication } from './user-replication.ts'
 import { UserTable } from './user-table.ts'
+import { NO_GRANTS } from './vhost-grants.ts'
 
 const random = new SeededRandom(3)
 const hashesOf = () => ({

@@ -3,12 +3,12 @@ import type { Clock, Random, Timer } from '../base/host.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { type AclTable, usernameOf } from './acl-table.ts'
-import { readGrants } from './vhost-grants.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import { credentialsText, parseCredentials } from './scram-credentials.ts'
 import { SecretBox } from './secret-box.ts'
 import { isVhostUser, USER_STATUSES, USER_TYPES, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
+import { readGrants } from './vhost-grants.ts'
 
 /** Delay for batching user changes, such as those of a script, before they are replicated. */
 const BATCH_DELAY_MS = 100

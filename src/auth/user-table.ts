@@ -4,10 +4,10 @@ import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
 import { LazyList, mapLazily } from '../protocol/json/lazy-json.ts'
-import { readGrants } from './vhost-grants.ts'
 import { credentialsText, type PasswordHashes, parseCredentials } from './scram-credentials.ts'
 import type { SecretBox } from './secret-box.ts'
 import { checkUsername, isVhostUser, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
+import { readGrants } from './vhost-grants.ts'
 
 /** The default of the setting `usersMax`. */
 export const USERS_MAX = 10_000
@@ -26,10 +26,7 @@ type Box = Pick<SecretBox, 'newSecret' | 'open' | 'seal'>
 
 type Secrets = Pick<User, 'password' | 'hashes'>
 
-/**
- * All users, like RocketMQ's AuthenticationMetadataManager. Stored as a metadata table with
- * encrypted passwords.
- */
+/** All users, like RocketMQ's AuthenticationMetadataManager. Stored as a metadata table with encrypted passwords. */
 export class UserTable {
   readonly fileName = 'users.json'
   readonly journalKind = 'u'

@@ -1,8 +1,8 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields, REQUEST_BODY } from '../protocol/json/json-fields.ts'
-import type { VhostGrants } from './vhost-grants.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
+import type { VhostGrants } from './vhost-grants.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const
 export const USER_STATUSES = ['enable', 'disable'] as const

@@ -3,10 +3,10 @@ import type { FormatFeature } from '../base/release.ts'
 import { isLoopback } from '../base/written/address.ts'
 import type { AccountAdmin } from './account-admin.ts'
 import { type Authority, type Principal, VhostUserAuthority } from './authority.ts'
-import { VhostRights } from './vhost-rights.ts'
 import { matchesHash } from './salted-hash.ts'
 import { ScramKeys } from './scram-keys.ts'
 import type { UserEdit } from './user-directory.ts'
+import { VhostRights } from './vhost-rights.ts'
 
 /**
  * Format feature to mark as used before vhost grants are stored. Users are outside the broker's tables, so the caller

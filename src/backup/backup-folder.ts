@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
+import { type BackupTarget, FILES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './backup-target.ts'
 import { type BucketLocation, BucketTarget } from './bucket-target.ts'
 import { DiskTarget } from './disk-target.ts'
 import type { Job } from './job.ts'
@@ -15,7 +16,6 @@ import {
   type StoredBlob,
   verifiedJsonOf,
 } from './manifest.ts'
-import { type BackupTarget, FILES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './backup-target.ts'
 
 const NUMBER_DIGITS = 8
 const UNFINISHED = 'unfinished'

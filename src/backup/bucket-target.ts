@@ -4,10 +4,10 @@ import { createIdempotently } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { mapConcurrently } from '../base/map-concurrently.ts'
+import { type BackupTarget, LEASES_DIR, MANIFESTS_DIR } from './backup-target.ts'
 import { BucketLease } from './bucket-lease.ts'
 import { CHUNK_BYTES, type Job } from './job.ts'
 import { DOWNLOADS, objectChunks } from './object-chunks.ts'
-import { type BackupTarget, LEASES_DIR, MANIFESTS_DIR } from './backup-target.ts'
 
 /** Number of objects that are deleted after each lease renewal. */
 const DELETES_PER_RENEWAL = 16

@@ -5,9 +5,16 @@ import { LossTolerantDisk } from '../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, DiskLock, File, Host } from '../base/host.ts'
 import { replaceWithoutBackupSync } from '../base/lone-file.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
+import {
+  type BackupTarget,
+  FILES_DIR,
+  LEASES_DIR,
+  LOG_DIR,
+  MANIFESTS_DIR,
+  SCRATCH_FILE,
+} from './backup-target.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
-import { type BackupTarget, FILES_DIR, LEASES_DIR, LOG_DIR, MANIFESTS_DIR, SCRATCH_FILE } from './backup-target.ts'
 
 /** Stores backups in a local folder. */
 export class DiskTarget implements BackupTarget {

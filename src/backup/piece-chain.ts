@@ -102,10 +102,7 @@ function isRepaired(log: LiveLog, { damage, end, from, records }: BackupLogPiece
   return newCount > 0 && keptCount === records
 }
 
-/**
- * Whether a log can be the continuation of saved pieces: it has one of their records, or begins after
- * all of them.
- */
+/** Whether a log can be the continuation of saved pieces: it has one of their records, or begins after all of them. */
 export function continuesPieces(log: LiveLog, pieces: readonly BackupLogPiece[]): boolean {
   const marks = pieces.flatMap(({ head, tail }) => (head && tail ? [head, tail] : []))
   return marks.every(({ from }) => from < log.firstOffset) || marks.some((mark) => log.matchesMark(mark))

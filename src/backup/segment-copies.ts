@@ -1,9 +1,9 @@
 import { errnoOf, MqError } from '../base/errors.ts'
 import type { Disk, File } from '../base/host.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
+import { isIntactFrame } from '../store/segments/json-frame.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { manifestIn, OfflineSegments } from '../store/segments/offline-segments.ts'
-import { isIntactFrame } from '../store/segments/json-frame.ts'
 import {
   directoryCopyPath,
   RUNS_FOLDER,

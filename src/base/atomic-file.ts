@@ -98,10 +98,7 @@ export function* readNewestInSteps<Value>(
   return undefined
 }
 
-/**
- * Whether a file and its `.bak`, if there is one, are both empty. A power loss or a full disk can
- * cause this.
- */
+/** Whether a file and its `.bak`, if there is one, are both empty. A power loss or a full disk can cause this. */
 export function isBlank(disk: Disk, path: string): boolean {
   const sizes = [path, backupPathOf(path)].map((name) => disk.statSync(name)?.sizeBytes)
   return sizes.includes(0) && sizes.every((size) => (size ?? 0) === 0)

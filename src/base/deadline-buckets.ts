@@ -20,9 +20,7 @@ export class DeadlineBuckets<Item> {
     return this.#ticks.keys()
   }
 
-  /**
-   * Adds an item, or changes its time. If the time has passed, the item is due in the next tick.
-   */
+  /** Adds an item, or changes its time. If the time has passed, the item is due in the next tick. */
   add(item: Item, dueMs: number): void {
     this.delete(item)
     const tick = Math.max(Math.ceil(dueMs / this.#tickMs), this.#lastTick + 1)

@@ -56,10 +56,7 @@ export interface MqErrorOptions extends ErrorOptions {
   readonly fields?: Readonly<Record<string, string>>
 }
 
-/**
- * An expected error. `kind` decides the code of the response; `message` names the item and the
- * value.
- */
+/** An expected error. `kind` decides the code of the response; `message` names the item and the value. */
 export class MqError extends Error {
   readonly kind: ErrorKind
   readonly fields: Readonly<Record<string, string>> | undefined

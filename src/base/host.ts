@@ -162,10 +162,7 @@ export interface Disk {
   isOnDeviceSync?(path: string, from: number, end: number): boolean
   /** The path with symbolic links resolved, as far as it exists. Omitted by disks without links. */
   realPathSync?(path: string): string
-  /**
-   * The mount point of the file system, or bind mount, that contains this path. Omitted by disks
-   * without mounts.
-   */
+  /** The mount point of the file system, or bind mount, that contains this path. Omitted by disks without mounts. */
   mountOfSync?(path: string): string
   /**
    * Whether the device has lost the page (`PAGE_BYTES`) of a file at `position`: it can read other
@@ -189,10 +186,7 @@ export interface Disk {
   rmdirSync(path: string): void
   /** Makes files created, renamed and deleted in this directory durable. */
   syncDirSync(path: string): void
-  /**
-   * Like `syncDirSync`, without blocking the event loop: it can take more than 100 ms on a busy
-   * disk.
-   */
+  /** Like `syncDirSync`, without blocking the event loop: it can take more than 100 ms on a busy disk. */
   syncDir(path: string): Promise<void>
   space(path: string): DiskSpace
   /**
@@ -245,10 +239,7 @@ export interface DiskLock {
   onLost?: ((reason: string) => void) | undefined
 }
 
-/**
- * An open file. Positions and sizes are in bytes. Writing beyond the end grows the file; the gap
- * reads as zeros.
- */
+/** An open file. Positions and sizes are in bytes. Writing beyond the end grows the file; the gap reads as zeros. */
 export interface File {
   /**
    * Writes the buffers consecutively, starting at `position`.
@@ -256,10 +247,7 @@ export interface File {
    *   written.
    */
   writeSync(buffers: readonly Buffer[], position: number): number
-  /**
-   * Like `writeSync`, without blocking the event loop. The buffers must not change until it
-   * completes.
-   */
+  /** Like `writeSync`, without blocking the event loop. The buffers must not change until it completes. */
   write(buffers: readonly Buffer[], position: number): Promise<number>
   /**
    * Fills `target` with the bytes from `position` on.
@@ -300,10 +288,7 @@ export interface TlsCredentials {
   readonly privateKey?: string | undefined
   /** Decrypts the private key. */
   readonly passphrase?: string | undefined
-  /**
-   * Certificates of the authorities that are trusted to sign the peer's certificate. Default: those
-   * of Node.js.
-   */
+  /** Certificates of the authorities that are trusted to sign the peer's certificate. Default: those of Node.js. */
   readonly trusted?: string | undefined
   /** Checks for revoked certificates. Default: no certificate is revoked. */
   readonly revocations?: Revocations | undefined
@@ -325,18 +310,13 @@ export interface Revocations {
   ): () => void
 }
 
-/**
- * TLS for accepted connections, on the same port as plain connections
- * (docs/protocol/remoting.md#tls).
- */
+/** TLS for accepted connections, on the same port as plain connections (docs/protocol/remoting.md#tls). */
 export interface ServerTls {
   /** `permissive` serves plain connections too. `enforcing` closes them, unless this `Net` opened them itself. */
   readonly mode: 'permissive' | 'enforcing'
   /** The setting that logs name as the reason for `enforcing`. Default: tlsServerMode. */
   readonly enforcedBy?: string
-  /**
-   * Whether clients may or must send a certificate. A certificate that is sent is always verified.
-   */
+  /** Whether clients may or must send a certificate. A certificate that is sent is always verified. */
   readonly clientAuth: 'none' | 'optional' | 'require'
   /** Read for every new connection, so a replaced object takes effect without a restart. */
   readonly credentials: TlsCredentials
@@ -353,9 +333,7 @@ export interface ServerTls {
 
 /** TLS for outgoing connections. */
 export interface ClientTls {
-  /**
-   * Whether the server's certificate must be signed by a trusted authority and match the host name.
-   */
+  /** Whether the server's certificate must be signed by a trusted authority and match the host name. */
   readonly verifiesServer: boolean
   /** Name that the certificate must match. Default: the host that was connected to. */
   readonly serverName?: string | undefined
@@ -421,10 +399,7 @@ export interface ConnectionEvents {
   closed(error: Error | undefined): void
 }
 
-/**
- * How long an ended connection waits for the peer to close too, so that the peer can read the last
- * data sent.
- */
+/** How long an ended connection waits for the peer to close too, so that the peer can read the last data sent. */
 export const LINGER_MS = 1000
 
 /** A byte stream between two hosts. A half-closed connection counts as closed. */
@@ -433,10 +408,7 @@ export interface Connection {
   readonly remote: Endpoint
   /** This end's address. With the PROXY protocol its host is empty: the client connected to another machine. */
   readonly local: Endpoint
-  /**
-   * Whether the other side has sent a certificate of a trusted authority (TLS). Omitted by networks
-   * without TLS.
-   */
+  /** Whether the other side has sent a certificate of a trusted authority (TLS). Omitted by networks without TLS. */
   readonly isVerified?: boolean
   /** The peer's TLS identity; undefined if plain. Known once the first data arrives or `whenTlsKnown` calls back. */
   readonly tls?: TlsFacts | undefined
@@ -452,10 +424,7 @@ export interface Connection {
   readonly bufferedBytes: number
   /** Sets the event handlers. Nothing is read before this call. */
   start(events: ConnectionEvents): void
-  /**
-   * @returns true if the kernel has taken all bytes written so far; the buffer may then be reused
-   *   immediately
-   */
+  /** @returns true if the kernel has taken all bytes written so far; the buffer may then be reused immediately */
   write(bytes: Buffer): boolean
   /** Stops reading until `resume`. */
   pause(): void

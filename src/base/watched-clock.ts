@@ -1,9 +1,6 @@
 import type { Clock, LocalTime, Timer } from './host.ts'
 
-/**
- * Smaller changes of the wall clock are adjustments (NTP) and ignored. Durations may be wrong by as
- * much.
- */
+/** Smaller changes of the wall clock are adjustments (NTP) and ignored. Durations may be wrong by as much. */
 const STEP_MS = 20
 
 /** A larger change of the clock offset is measured again: a wrong offset would later look like a clock change. */

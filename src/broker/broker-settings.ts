@@ -2,10 +2,7 @@ import type { Endpoint } from '../base/host.ts'
 import type { PopSettings } from './pop-settings.ts'
 import type { ColdSettings } from './tables/quotas/cold-reads.ts'
 
-/**
- * Settings of a broker at its start. `server` creates them from the settings table. The names are
- * RocketMQ's.
- */
+/** Settings of a broker at its start. `server` creates them from the settings table. The names are RocketMQ's. */
 export interface BrokerSettings {
   readonly brokerClusterName: string
   readonly brokerName: string
@@ -32,10 +29,7 @@ export interface BrokerSettings {
   /** Whether topics may have the message type MIXED. Default: true. */
   readonly enableMixedMessageType?: boolean
   readonly defaultTopicQueueNums: number
-  /**
-   * Maximum number of topics that clients may create by sending. Topics created by an admin do not
-   * count.
-   */
+  /** Maximum number of topics that clients may create by sending. Topics created by an admin do not count. */
   readonly autoCreatedTopicsMax: number
   readonly autoCreatedGroupsMax: number
   /** Whether `autoCreatedGroupsMax` has its default value because the operator has not set it. Default: false. */
@@ -54,10 +48,7 @@ export interface BrokerSettings {
   readonly checkLateConsumers: boolean
   /** Whether consumers may filter by SQL92. */
   readonly enablePropertyFilter: boolean
-  /**
-   * Whether messages of retry topics are filtered too, with the group's filter for their original
-   * topic.
-   */
+  /** Whether messages of retry topics are filtered too, with the group's filter for their original topic. */
   readonly filterSupportRetry: boolean
   /**
    * Whether the broker itself resets offsets, at the next pull. Otherwise it sends the reset to the
@@ -84,10 +75,7 @@ export interface BrokerSettings {
   readonly recallMessageEnable: boolean
   readonly enableLmq: boolean
   readonly maxLiteSubscriptionCount: number
-  /**
-   * Milliseconds in which messages with the same TERN_DEDUP_KEY are stored only once; 0:
-   * deduplication is off.
-   */
+  /** Milliseconds in which messages with the same TERN_DEDUP_KEY are stored only once; 0: deduplication is off. */
   readonly dedupWindowMs: number
   /** Maximum number of deduplication keys in memory. */
   readonly dedupKeysMax: number

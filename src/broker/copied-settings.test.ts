@@ -8,10 +8,7 @@ import { BrokerFixture } from './test-kit/broker-fixture.ts'
 
 const CONFIG = '/store/config'
 
-/**
- * Copies settings, groups and offsets of a store to another one, by default a new one, without its
- * messages.
- */
+/** Copies settings, groups and offsets of a store to another one, by default a new one, without its messages. */
 function withConfigOf(
   from: MemoryDisk,
   disk = new MemoryDisk({ clock: new VirtualClock(TEST_START_MS) }),

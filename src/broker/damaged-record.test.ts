@@ -125,10 +125,7 @@ function without(items: readonly string[], others: readonly string[]): string[] 
   })
 }
 
-/**
- * Returns what is delivered after a kill with a record damaged in this way, then restores the
- * record.
- */
+/** Returns what is delivered after a kill with a record damaged in this way, then restores the record. */
 async function allBeside(tx: TestTransactions, { at, bytes }: Written, damage: Damage): Promise<string[]> {
   const change = (): void => {
     for (const [index, byte] of bytes.entries()) {

@@ -51,9 +51,7 @@ class Run {
     await this.clock.advance(12_000)
   }
 
-  /**
-   * Simulates a power failure, then checks that nothing is lost and delayed messages are delivered.
-   */
+  /** Simulates a power failure, then checks that nothing is lost and delayed messages are delivered. */
   async checkAfterPowerLoss(): Promise<void> {
     const clock = new VirtualClock(this.clock.nowMs())
     const test = this.#open(this.disk.afterPowerLoss('lost', new SeededRandom(1)), clock)

@@ -12,14 +12,9 @@ export interface PopSettings {
   readonly enableRetryTopicV2: boolean
   /** Whether retry topics with names of version 1 are still read if version 2 is on. */
   readonly retrieveMessageFromPopRetryTopicV1: boolean
-  /**
-   * Whether consumers get the retry topic's name for its messages, instead of the original topic.
-   */
+  /** Whether consumers get the retry topic's name for its messages, instead of the original topic. */
   readonly popResponseReturnActualRetryTopic: boolean
-  /**
-   * Whether a new group begins at the first message instead of the end if that message is still in
-   * memory.
-   */
+  /** Whether a new group begins at the first message instead of the end if that message is still in memory. */
   readonly initPopOffsetByCheckMsgInMem: boolean
   /** Whether pops skip a queue while the group has too many unacknowledged messages of it. */
   readonly enablePopMessageThreshold: boolean

@@ -26,10 +26,7 @@ import { MessageTrace } from './producer/message-trace.ts'
 
 /** Address, identity and credentials of a client. */
 export interface ConnectOptions {
-  /**
-   * Addresses of the NameServers, as `host:port`: a list, or one text separated by `;`. Default:
-   * `127.0.0.1:9876`.
-   */
+  /** Addresses of the NameServers, as `host:port`: a list, or one text separated by `;`. Default: `127.0.0.1:9876`. */
   readonly namesrv?: string | readonly string[]
   /** Logger with pino's methods. Default: none. */
   readonly log?: Logger
@@ -43,27 +40,19 @@ export interface ConnectOptions {
   readonly securityToken?: string
   /** TLS for all connections: true, or its settings. Default: false. */
   readonly tls?: boolean | TlsOptions
-  /**
-   * Sends RocketMQ's message trace: true for the topic RMQ_SYS_TRACE_TOPIC, or another topic.
-   * Default: false.
-   */
+  /** Sends RocketMQ's message trace: true for the topic RMQ_SYS_TRACE_TOPIC, or another topic. Default: false. */
   readonly trace?: boolean | string
   /** Called for each send and handler: `openTelemetry(api)`, or your own. Default: none. */
   readonly instrumentation?: readonly Instrumentation[]
   /** Aborts connecting. */
   readonly signal?: AbortSignal
-  /**
-   * Clock, network, disk and random numbers, for tests. Its logger replaces `log`. Default: those
-   * of this machine.
-   */
+  /** Clock, network, disk and random numbers, for tests. Its logger replaces `log`. Default: those of this machine. */
   readonly host?: Host
 }
 
 /** TLS settings. Certificates and keys are PEM texts. */
 export interface TlsOptions {
-  /**
-   * Certificates of the authorities that signed the server certificates. Default: those of Node.js.
-   */
+  /** Certificates of the authorities that signed the server certificates. Default: those of Node.js. */
   readonly ca?: string
   /** Client certificate, for servers that require one. */
   readonly cert?: string
@@ -71,10 +60,7 @@ export interface TlsOptions {
   readonly key?: string
   /** Passphrase of an encrypted `key`. */
   readonly passphrase?: string
-  /**
-   * Host name in the server certificates, if it differs from the address. Default: the host of the
-   * address.
-   */
+  /** Host name in the server certificates, if it differs from the address. Default: the host of the address. */
   readonly serverName?: string
   /** Whether server certificates are verified. Default: true. */
   readonly rejectUnauthorized?: boolean

@@ -15,10 +15,7 @@ export interface Codec<Value> {
   decode(message: ReceivedMessage): Value | Promise<Value>
 }
 
-/**
- * Validates values: a schema of any library with the Standard Schema interface, version 1 (zod,
- * valibot, arktype).
- */
+/** Validates values: a schema of any library with the Standard Schema interface, version 1 (zod, valibot, arktype). */
 export interface StandardSchema<Value> {
   readonly '~standard': {
     readonly version: 1

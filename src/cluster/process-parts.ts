@@ -1,5 +1,5 @@
-import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserDirectory } from '../auth/user-directory.ts'
+import type { UserReplication } from '../auth/user-replication.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { GroupClock } from '../base/group-clock.ts'
 import type { Endpoint, Host } from '../base/host.ts'

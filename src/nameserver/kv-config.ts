@@ -126,9 +126,7 @@ export class KvConfig {
     await this.#save()
   }
 
-  /**
-   * Resolves when no write is pending. Errors are reported to the callers that made the changes.
-   */
+  /** Resolves when no write is pending. Errors are reported to the callers that made the changes. */
   async settled(): Promise<void> {
     while (this.#writing || this.#nextWrite) await Promise.allSettled([this.#writing, this.#nextWrite])
   }
@@ -153,10 +151,7 @@ export class KvConfig {
     throw new MqError('busy', `cannot create namespace ${wanted}: there are already ${namespacesMax}`)
   }
 
-  /**
-   * Writes the file. Only one write runs at a time, and the next one covers all changes made
-   * meanwhile.
-   */
+  /** Writes the file. Only one write runs at a time, and the next one covers all changes made meanwhile. */
   #save(): Promise<void> {
     if (!this.#writing) {
       this.#writing = this.#write().finally(() => {

@@ -2,8 +2,8 @@ import { dirname } from 'node:path'
 import { MqError } from '../base/errors.ts'
 import type { Clock, Disk, Logger, Timer } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
-import { INDENTED_JSON } from '../base/saved-state.ts'
 import { RateLimitedLog } from '../base/rate-limited-log.ts'
+import { INDENTED_JSON } from '../base/saved-state.ts'
 import { StateFile } from '../base/store-file.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { HandlersByCode } from '../protocol/frame/request.ts'
@@ -22,10 +22,7 @@ import { type TopicHandlerParts, topicHandlers } from './routes/topic-handlers.t
 
 export interface NameServerOptions {
   readonly host: { readonly clock: Clock; readonly disk: Disk; readonly log: Logger }
-  /**
-   * Path of the file that RocketMQ calls kvConfig.json. Its folder is created with the first
-   * change.
-   */
+  /** Path of the file that RocketMQ calls kvConfig.json. Its folder is created with the first change. */
   readonly kvConfigPath: string
   /**
    * Whether this client may change settings: clients on the same machine, or with the permission to

@@ -5,10 +5,7 @@ import type { Codec } from '../client/typed-topic.ts'
 export interface RocketListenerOptions extends Omit<ConsumerOptions, 'topic' | 'manualAck'> {
   /** One topic or several. */
   readonly topic: string | readonly string[]
-  /**
-   * Converts message bodies to payloads. Messages with an invalid body go to the dead-letter queue.
-   * Default: JSON.
-   */
+  /** Converts message bodies to payloads. Messages with an invalid body go to the dead-letter queue. Default: JSON. */
   readonly codec?: Codec<unknown>
   /** Name of the connection. Default: `default`. */
   readonly connection?: string
@@ -31,10 +28,7 @@ export function RocketListener(options: RocketListenerOptions): MethodDecorator 
   return mark({ options, replies: false })
 }
 
-/**
- * As `RocketListener`. If the message was sent with `request`, the return value is sent as the
- * reply.
- */
+/** As `RocketListener`. If the message was sent with `request`, the return value is sent as the reply. */
 export function RocketReply(options: RocketListenerOptions): MethodDecorator {
   return mark({ options, replies: true })
 }

@@ -13,10 +13,7 @@ import type {
 import { RocketTransactions } from './rocket-transactions.ts'
 import { clientToken, DEFAULT_CONNECTION, producerToken, transactionsToken } from './tokens.ts'
 
-/**
- * Connects an application to RocketMQ clusters. Call `forRoot` or `forRootAsync` once per
- * connection.
- */
+/** Connects an application to RocketMQ clusters. Call `forRoot` or `forRootAsync` once per connection. */
 @Module({})
 // biome-ignore lint/complexity/noStaticOnlyClass: Nest knows modules by their class
 export class RocketModule {

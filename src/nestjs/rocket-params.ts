@@ -1,10 +1,7 @@
 import { createParamDecorator, type ExecutionContext, type PipeTransform, type Type } from '@nestjs/common'
 import type { RocketContext } from './rocket-context.ts'
 
-/**
- * Type of the parameter decorators. It is declared here because NestJS 11 and 12 name their type
- * differently.
- */
+/** Type of the parameter decorators. It is declared here because NestJS 11 and 12 name their type differently. */
 export type ParamMark<Data> = (
   ...dataOrPipes: (Type<PipeTransform> | PipeTransform | Data)[]
 ) => ParameterDecorator

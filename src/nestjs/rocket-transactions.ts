@@ -11,10 +11,7 @@ import type {
 
 /** Methods of a provider with `@TransactionListener`. */
 export interface RocketTransactionListener<Argument = unknown> {
-  /**
-   * Runs the local transaction while the broker holds the message back. An error counts as
-   * `unknown`.
-   */
+  /** Runs the local transaction while the broker holds the message back. An error counts as `unknown`. */
   execute(transaction: Transaction, argument: Argument): TransactionOutcome | Promise<TransactionOutcome>
   /** Returns the result of the local transaction for a message. */
   check(message: ReceivedMessage): TransactionOutcome | Promise<TransactionOutcome>
@@ -42,9 +39,7 @@ export function transactionListenerOptionsOf(target: object): TransactionListene
   return marks.get(target)
 }
 
-/**
- * Sends transactional messages. The listener of their group runs and checks the local transactions.
- */
+/** Sends transactional messages. The listener of their group runs and checks the local transactions. */
 export class RocketTransactions {
   readonly #client: Client
   readonly #groups = new Map<

@@ -135,10 +135,7 @@ export class RemotingConnection extends PeerConnection {
     this.markDirty()
   }
 
-  /**
-   * Sends a request. The listener is called for its response, its timeout, or the end of the
-   * connection.
-   */
+  /** Sends a request. The listener is called for its response, its timeout, or the end of the connection. */
   request(command: Omit<CommandParts, 'opaque'>, timeoutMs: number, listener: ResponseListener): void {
     if (this.isClosed) {
       listener.failed(new MqError('connectionLost', `the connection to ${this.address} is closed`))

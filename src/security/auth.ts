@@ -6,10 +6,10 @@ import {
   UserAuthority,
   VhostUserAuthority,
 } from '../auth/authority.ts'
-import { VhostAccounts } from '../auth/vhost-accounts.ts'
-import type { UserReplication } from '../auth/user-replication.ts'
 import { UserDirectory } from '../auth/user-directory.ts'
+import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserView } from '../auth/user-view.ts'
+import { VhostAccounts } from '../auth/vhost-accounts.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Random } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'

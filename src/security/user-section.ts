@@ -1,5 +1,5 @@
-import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserDirectory } from '../auth/user-directory.ts'
+import type { UserReplication } from '../auth/user-replication.ts'
 import { UserView } from '../auth/user-view.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'

@@ -1,5 +1,4 @@
-import type { ApiVerb } from '../admin/calls/offers.ts'
-import { apiVerbsOf } from '../admin/calls/offers.ts'
+import { type ApiVerb, apiVerbsOf } from '../admin/calls/offers.ts'
 import type { ModuleTools, Verb } from '../admin/verb.ts'
 import type { OfferedApi } from '../dashboard/api/openapi.ts'
 import { shapes as coreShapes } from '../dashboard/api/shapes.ts'

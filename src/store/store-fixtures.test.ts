@@ -193,9 +193,7 @@ function remove(disk: Disk, path: string): void {
   disk.rmdirSync(path)
 }
 
-/**
- * Returns all entries of the index by file: its header, and hash, offset and seconds of each entry.
- */
+/** Returns all entries of the index by file: its header, and hash, offset and seconds of each entry. */
 function indexContent(disk: Disk): { header: number[]; slots: number; count: number; entries: number[][] }[] {
   const files = filesBelow(disk, '/store/index')
   return [...files.values()].map((bytes) => {

@@ -345,10 +345,7 @@ class Pair {
     this.#log = this.#log.filter((kept) => kept.topic !== topic)
   }
 
-  /**
-   * Simulates a power loss. The missing messages must be the end of the log, and such that the mode
-   * may lose them.
-   */
+  /** Simulates a power loss. The missing messages must be the end of the log, and such that the mode may lose them. */
   #losePower(seed: number): void {
     this.#disk = this.#disk.afterPowerLoss(seed % 4 === 0 ? 'lost' : 'torn', new SeededRandom(seed))
     this.#test = this.#open(this.#nextClock())

@@ -37,10 +37,7 @@ export interface StoreSettings {
   readonly rootDir: string
   /** Folder of the CommitLog (storePathCommitLog). */
   readonly commitLogDir: string
-  /**
-   * All folders of the CommitLog if there are several. `commitLogDir` is the first of the writable
-   * ones.
-   */
+  /** All folders of the CommitLog if there are several. `commitLogDir` is the first of the writable ones. */
   readonly commitLogDirs?: { readonly writable: readonly string[]; readonly readOnly: readonly string[] }
   readonly commitLogFileBytes: number
   readonly consumeQueueFileBytes: number
@@ -55,10 +52,7 @@ export interface StoreSettings {
   readonly syncWriteBytesMax: number
   /** Whether a start accepts log files that are missing between others, and treats their messages as lost. */
   readonly acceptsHole: boolean
-  /**
-   * Whether a start accepts that the log is missing although the rest of the store shows that there
-   * was one.
-   */
+  /** Whether a start accepts that the log is missing although the rest of the store shows that there was one. */
   readonly acceptsLostLog: boolean
   /**
    * For tools: whether a start rebuilds the queues from the whole log, and also keeps whole records
@@ -67,10 +61,7 @@ export interface StoreSettings {
   readonly isRebuild?: boolean
   /** Offsets of records that a rebuild treats as damaged (`StoreInspection.misplaced`). */
   readonly misplaced?: ReadonlySet<number>
-  /**
-   * Log offset at which a start ends the log. What follows is removed, and must have been copied
-   * before.
-   */
+  /** Log offset at which a start ends the log. What follows is removed, and must have been copied before. */
   readonly endsAt?: number
   /**
    * Log offset up to which a Raft group has committed the log. Recovery reads no further, unless a checkpoint is beyond

@@ -25,10 +25,7 @@ export function storedMessages(broker: Broker, topic: string): ReceivedMessage[]
   return messages.sort((a, b) => a.commitLogOffset - b.commitLogOffset)
 }
 
-/**
- * Returns how many messages of a topic a group has not committed. Without committed offsets, all
- * messages count.
- */
+/** Returns how many messages of a topic a group has not committed. Without committed offsets, all messages count. */
 export function lagOf(broker: Broker, group: string, topic: string): number {
   const { store, topics, offsets } = broker
   const queueCount = topics.get(topic)?.config.readQueueNums ?? 0

@@ -60,15 +60,9 @@ export interface TestBrokerOptions {
    * machine. Default: `virtual`.
    */
   readonly clock?: 'virtual' | 'real'
-  /**
-   * Topics to create at the start, with four queues each. Other topics are created by their first
-   * message.
-   */
+  /** Topics to create at the start, with four queues each. Other topics are created by their first message. */
   readonly topics?: readonly string[]
-  /**
-   * Runs a Raft group with this many members, from 1 to 9, each with its own disk. Default: a single
-   * broker.
-   */
+  /** Runs a Raft group with this many members, from 1 to 9, each with its own disk. Default: a single broker. */
   readonly replicas?: number
   /** Serves RocketMQ's 5.x clients too, at `grpcEndpoints`. Default: false. */
   readonly grpc?: boolean

@@ -1,9 +1,6 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
 
-/**
- * Size of a large buffer: enough for the responses of a turn to a client with many requests in
- * flight.
- */
+/** Size of a large buffer: enough for the responses of a turn to a client with many requests in flight. */
 export const LARGE_BUFFER_BYTES = 64 * 1024
 
 /**

@@ -16,10 +16,7 @@ export interface ConnectionCaps {
   readonly totalMax: number
   /** Maximum number of connections from one address. */
   readonly perAddressMax: number
-  /**
-   * Maximum number of new connections per second. After a pause, twice as many are accepted at
-   * once.
-   */
+  /** Maximum number of new connections per second. After a pause, twice as many are accepted at once. */
   readonly perSecondMax: number
   readonly memory?: MemoryLimits
 }

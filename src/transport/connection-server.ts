@@ -14,10 +14,7 @@ export const REQUEST_MS_MAX = 30_000
 
 const SWEEP_INTERVAL_MS = 5000
 
-/**
- * Maximum time that `close` waits for responses to requests in flight. A synchronous flush takes
- * milliseconds.
- */
+/** Maximum time that `close` waits for responses to requests in flight. A synchronous flush takes milliseconds. */
 const RESPONSES_MS_MAX = 3000
 
 export interface ConnectionServerOptions<Served extends PeerConnection> {

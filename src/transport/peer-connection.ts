@@ -5,12 +5,12 @@ import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
 import { DeferredResponses, type Responder } from './deferred-responses.ts'
+import { HandedOverConnection } from './handed-over-connection.ts'
 import { HeldConnection } from './held-connection.ts'
 import { type AccountOwner, CountedBuffers, InputMemory, MemoryAccount } from './memory-account.ts'
 import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { Output } from './output.ts'
 import type { PeerLink } from './peer-link.ts'
-import { HandedOverConnection } from './handed-over-connection.ts'
 import type { TurnTimeBudget } from './turn-time-budget.ts'
 
 /** The clock is read after this many steps. A request counts as one step, and so do 4 KiB of input or output. */
@@ -75,10 +75,7 @@ export abstract class PeerConnection implements WaitingPeer {
   #copiedBytes = 0
   #retainedBytes = 0
   #isDestroyed = false
-  /**
-   * Set after `finish`. Called when all requests in flight have responses, or the connection is
-   * closed.
-   */
+  /** Set after `finish`. Called when all requests in flight have responses, or the connection is closed. */
   #onFinished: (() => void) | undefined
   #isClosed = false
   #requestBeganMs = 0
@@ -105,9 +102,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.room = account && new DeferredResponses(account, this.#hooks)
   }
 
-  /**
-   * Adds received bytes. They are valid until the following calls of `handleNext` have returned.
-   */
+  /** Adds received bytes. They are valid until the following calls of `handleNext` have returned. */
   protected abstract received(chunk: Buffer): void
 
   /**
@@ -120,10 +115,7 @@ export abstract class PeerConnection implements WaitingPeer {
   /** The number of bytes received so far of an incomplete request. */
   protected abstract get partialRequestBytes(): number
 
-  /**
-   * Copies the remaining received bytes, because reading pauses. Not needed if `received` makes
-   * copies.
-   */
+  /** Copies the remaining received bytes, because reading pauses. Not needed if `received` makes copies. */
   protected copyUnhandledInput(): void {}
 
   /** Whether `handleNext` leaves received bytes unhandled. Reading then pauses until `handleMore`. */
@@ -270,10 +262,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.output.flush(this.#connection)
   }
 
-  /**
-   * Accepts no more requests, and closes when those in flight have responses. Does not wait for
-   * long polls.
-   */
+  /** Accepts no more requests, and closes when those in flight have responses. Does not wait for long polls. */
   finish(): Promise<void> {
     this.#connection.pause()
     this.room?.retryAll()

@@ -1,10 +1,10 @@
 import { AclTable, subjectOf } from '../../auth/acl-table.ts'
 import { type Authority, UserAuthority } from '../../auth/authority.ts'
-import { VhostAccounts } from '../../auth/vhost-accounts.ts'
 import { decodeAcl } from '../../auth/policy.ts'
 import { SecretBox } from '../../auth/secret-box.ts'
 import { UserDirectory } from '../../auth/user-directory.ts'
 import { UserTable } from '../../auth/user-table.ts'
+import { VhostAccounts } from '../../auth/vhost-accounts.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 
 interface TestUsers {

@@ -39,10 +39,7 @@ export function reasonText(error: unknown, failed: FailedVerb | undefined): stri
   )
 }
 
-/**
- * Replaces RocketMQ error messages that are hard to understand. TernMQ brokers return the same
- * ones.
- */
+/** Replaces RocketMQ error messages that are hard to understand. TernMQ brokers return the same ones. */
 function rewordRocketmqError(error: ClientError, command: FailedVerb): string | undefined {
   return notFoundText(error) ?? rewordWithTypedNames(error, command)
 }

@@ -149,10 +149,7 @@ interface GivenFlag {
   readonly value: string | undefined
 }
 
-/**
- * Splits a command line into flags: `-t orders`, `-t=orders`, `--topic orders`, `-s`. A negative
- * number is a value.
- */
+/** Splits a command line into flags: `-t orders`, `-t=orders`, `--topic orders`, `-s`. A negative number is a value. */
 function* flagsIn(argv: readonly string[]): Generator<GivenFlag> {
   for (let at = 0; at < argv.length; at++) {
     const word = argv[at] ?? ''

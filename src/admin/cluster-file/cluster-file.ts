@@ -5,16 +5,13 @@ import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { NameTranslator } from '../dialects/name-translator.ts'
 import { readYaml, type YamlValue } from '../formats/yaml/yaml-value.ts'
 import { type FileAcl, readRights, readUser } from './acl-file.ts'
+import type { BrokerContents, TopicsAndGroups } from './broker-contents.ts'
 import { entriesOf, entryOf } from './file-entries.ts'
 import { readGroup } from './group-entry.ts'
-import type { BrokerContents, TopicsAndGroups } from './broker-contents.ts'
 import { widenedByPruning } from './pruned-denies.ts'
 import { readTopic } from './topic-entry.ts'
 
-/**
- * Topics, groups, users and permissions of a cluster, in the format for `ternmq export`, `diff` and
- * `apply`.
- */
+/** Topics, groups, users and permissions of a cluster, in the format for `ternmq export`, `diff` and `apply`. */
 export type ClusterFile = TopicsAndGroups & { readonly [Part in keyof FileAcl]?: FileAcl[Part] | undefined }
 
 const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const

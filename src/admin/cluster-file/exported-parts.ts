@@ -2,8 +2,8 @@ import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { fetchAcl } from './acl-file.ts'
-import { type ByName, entryOf } from './file-entries.ts'
 import { fetchBrokerContents } from './broker-contents.ts'
+import { type ByName, entryOf } from './file-entries.ts'
 
 /** The content of a cluster file: entries by section and name. */
 type ExportedParts = ByName<ByName<object>>

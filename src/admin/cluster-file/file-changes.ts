@@ -1,9 +1,9 @@
 import { JsonOnly, type Row } from '../verb.ts'
 import { type FileAcl, type FileUser, flatRights } from './acl-file.ts'
+import type { BrokerContents } from './broker-contents.ts'
 import type { ClusterFile } from './cluster-file.ts'
 import { type ByName, entryOf } from './file-entries.ts'
 import { NEW_GROUP } from './group-entry.ts'
-import type { BrokerContents } from './broker-contents.ts'
 import { NEW_TOPIC } from './topic-entry.ts'
 
 /** A difference between a broker and a file. */

@@ -5,8 +5,8 @@ import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluste
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
 import { pinnedPartitionsAt } from '../cluster/topic-partitions.ts'
-import { type ByName, entryOf } from './file-entries.ts'
 import type { BrokerContents } from './broker-contents.ts'
+import { type ByName, entryOf } from './file-entries.ts'
 import type { FileTopic } from './topic-entry.ts'
 
 /** Whether the broker belongs to a Kafka cluster. Also false if the user is not allowed to ask. */

@@ -12,8 +12,7 @@ import { topicAt } from './broker-tables.ts'
 import { mapConcurrently } from './many-requests.ts'
 import { adviceForMaster, mostCompleteSlave } from './master-advice.ts'
 import { unregisteredBrokerReason } from './refused-brokers.ts'
-import type { BrokerAddress, HeaderFields, RequestId, Servers } from './servers.ts'
-import { codeOf } from './servers.ts'
+import { type BrokerAddress, codeOf, type HeaderFields, type RequestId, type Servers } from './servers.ts'
 
 export type { BrokerAddress, HeaderFields as Fields } from './servers.ts'
 

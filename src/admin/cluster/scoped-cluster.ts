@@ -16,8 +16,7 @@ import {
   isMaster,
   type NoticeSink,
 } from './cluster.ts'
-import type { RequestId } from './servers.ts'
-import { codeOf } from './servers.ts'
+import { codeOf, type RequestId } from './servers.ts'
 
 const SCOPED_CODES: readonly number[] = [
   RequestCode.GET_TOPIC_CONFIG,

@@ -25,9 +25,7 @@ const FAILURES: ReadonlySet<number> = new Set([
   ResponseCode.NO_PERMISSION,
 ])
 
-/**
- * @throws ClientError groupNotExist, so that a misspelt name does not look like a group without lag
- */
+/** @throws ClientError groupNotExist, so that a misspelt name does not look like a group without lag */
 export async function assertGroupExists(cluster: Cluster, group: string, where: BrokerChoice): Promise<void> {
   if (!(await groupExists(cluster, group, where)))
     throw new ClientError('groupNotExist', `group ${group} does not exist`)
@@ -197,10 +195,7 @@ async function consumersAt(cluster: Cluster, group: string, address: string): Pr
   return decodeConsumerConnection(body)
 }
 
-/**
- * Ids of the clients of a group that are connected to a broker. Empty if the broker does not have
- * the group.
- */
+/** Ids of the clients of a group that are connected to a broker. Empty if the broker does not have the group. */
 export async function clientIds(cluster: Cluster, group: string, address: string): Promise<string[]> {
   return (await consumersIfAny(cluster, group, address))?.connections.map(({ clientId }) => clientId) ?? []
 }

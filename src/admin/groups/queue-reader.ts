@@ -41,10 +41,7 @@ export class QueueReader {
     this.offset = offset
   }
 
-  /**
-   * Returns the next messages, or none at the end of the queue. Expired and damaged messages are
-   * skipped.
-   */
+  /** Returns the next messages, or none at the end of the queue. Expired and damaged messages are skipped. */
   async next(countMax = 32): Promise<MessageExt[]> {
     for (;;) {
       const from = this.offset

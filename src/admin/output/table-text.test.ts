@@ -3,8 +3,7 @@ import { describe, it } from 'node:test'
 import { barText } from '../cli/progress-bar.ts'
 import { table } from '../verb.ts'
 import { displayWidth, proseText, recordText, tableText } from './table-text.ts'
-import type { Terminal } from './terminal.ts'
-import { terminalWidth } from './terminal.ts'
+import { type Terminal, terminalWidth } from './terminal.ts'
 
 /** The part of the environment that tables use. */
 function terminal(width: number, variables: Record<string, string> = { NO_COLOR: '1' }): Terminal {

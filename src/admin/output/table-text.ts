@@ -6,10 +6,7 @@ import { bold, type Terminal } from './terminal.ts'
 /** Spaces between columns. */
 const GAP = 2
 
-/**
- * On a narrow terminal, texts are cut if they are longer than this or contain spaces. Names and ids
- * are not cut.
- */
+/** On a narrow terminal, texts are cut if they are longer than this or contain spaces. Names and ids are not cut. */
 const UNCUT_LENGTH_MAX = 40
 const CUT_WIDTH_MIN = 12
 
@@ -125,10 +122,7 @@ function cutTo(text: string, width: number): string {
   return `${cut}…`
 }
 
-/**
- * Formats a record, one line per field, without empty fields. Long values continue below their
- * beginning.
- */
+/** Formats a record, one line per field, without empty fields. Long values continue below their beginning. */
 export function recordText(record: Row, environment: Terminal): string {
   const names = shownNames(record).filter((name) => record[name] !== undefined && record[name] !== '')
   const width = widest(names.map(cellText))

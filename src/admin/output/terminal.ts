@@ -13,9 +13,7 @@ export interface Terminal {
   readonly width: number
 }
 
-/**
- * Whether to print colours: on a terminal that has them, unless `NO_COLOR` is set (no-color.org).
- */
+/** Whether to print colours: on a terminal that has them, unless `NO_COLOR` is set (no-color.org). */
 function isColoured({ isTerminal, variables }: Terminal): boolean {
   return isTerminal && !variables.NO_COLOR && variables.TERM !== 'dumb'
 }

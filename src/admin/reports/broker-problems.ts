@@ -17,8 +17,8 @@ import { ternmq } from '../output/shell-words.ts'
 import type { ReplicationGroup } from '../topology/replication/replication-groups.ts'
 import type { BrokerSummary } from './broker-summaries.ts'
 import type { Problem } from './problem.ts'
-import { messagesIn, statsOf } from './rocketmq-topics.ts'
 import { isUnsupportedRequest, type ReportingCluster, unlessRefused } from './reporting-cluster.ts'
+import { messagesIn, statsOf } from './rocketmq-topics.ts'
 
 /** A replica counts as behind if it lacks a message this old, even if its master still reports it as in sync. */
 const REPLICA_BEHIND_MS = 10_000

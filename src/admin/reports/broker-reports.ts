@@ -10,9 +10,9 @@ import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { type BrokerAddress, type Cluster, type Fields, isForbidden } from '../cluster/cluster.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
+import { isUnsupportedRequest, type ReportingCluster, type ReportScope } from './reporting-cluster.ts'
 import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
 import { rocketmqTopics } from './rocketmq-topics.ts'
-import { isUnsupportedRequest, type ReportingCluster, type ReportScope } from './reporting-cluster.ts'
 
 /** The topics of a TernMQ or RocketMQ broker. */
 export async function topicReportsAt(

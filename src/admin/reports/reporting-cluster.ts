@@ -12,8 +12,8 @@ import {
   isForbidden,
   isUnreachableError,
 } from '../cluster/cluster.ts'
-import { isUnsupportedRequest } from '../cluster/unsupported-request.ts'
 import type { RequestId } from '../cluster/servers.ts'
+import { isUnsupportedRequest } from '../cluster/unsupported-request.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** How long a broker may take for its first response. */

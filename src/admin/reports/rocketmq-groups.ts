@@ -19,9 +19,9 @@ import { mapConcurrently } from '../cluster/many-requests.ts'
 import { progressPagesAt } from '../groups/broker-progress.ts'
 import { consumersIfAny, unreadAgeMs } from '../groups/group-progress.ts'
 import { byTopic, sumOf } from './merge.ts'
+import { type ReportingCluster, unlessRefused } from './reporting-cluster.ts'
 import { rocketmqMembers } from './rocketmq-members.ts'
 import { messagesIn, SINGLE_REQUESTS_MAX, statsOf } from './rocketmq-topics.ts'
-import { type ReportingCluster, unlessRefused } from './reporting-cluster.ts'
 
 /** In a report on all groups, the maximum number of groups whose clients are asked for their queues. */
 const ASKED_GROUPS_MAX = 20

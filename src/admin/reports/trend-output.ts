@@ -6,8 +6,8 @@ import { oneOf } from '../option.ts'
 import { spanText, timeCells } from '../output/rows.ts'
 import { type Output, type Row, table, type VerbContext } from '../verb.ts'
 import { diskForecast, type LagForecast, lagForecast } from './forecast.ts'
-import { withShortTimeouts } from './short-timeouts.ts'
 import { mergedTrend, type ReplicaTrend } from './merged-trend.ts'
+import { withShortTimeouts } from './short-timeouts.ts'
 
 export const trendRange = oneOf('1h', TREND_RANGES, 'how far to look back')
 

@@ -14,10 +14,7 @@ interface StoredMessageCount {
   readonly end: number
 }
 
-/**
- * Counts the messages of one broker in queues from `queueId` on. Queues that can no longer be read
- * count as empty.
- */
+/** Counts the messages of one broker in queues from `queueId` on. Queues that can no longer be read count as empty. */
 async function countStoredFrom(
   cluster: Cluster,
   address: string,

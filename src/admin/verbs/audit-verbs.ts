@@ -1,12 +1,12 @@
 import { LossAudit, type NumberRange, type SequenceReport } from '../../client/index.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { assertGroupExists } from '../groups/group-progress.ts'
 import {
   findBlockedQueues,
   isReached,
   MESSAGES_OMITTED_TEXT,
   warnOfBlockedQueues,
 } from '../groups/blocked-queues.ts'
+import { assertGroupExists } from '../groups/group-progress.ts'
 import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'

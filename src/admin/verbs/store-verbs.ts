@@ -199,10 +199,7 @@ function locationOf(input: {
   return { dir: input.dir, log: input.storePathCommitLog }
 }
 
-/**
- * Describes the first problem of a store, its effect on the next start, and the repair. Undefined
- * if there is none.
- */
+/** Describes the first problem of a store, its effect on the next start, and the repair. Undefined if there is none. */
 function failureOf(report: StoreReport): string | undefined {
   const { end, gaps, isDamaged, messagesBehind, missing, queues, reason, unreadable, wasKilled } = report
   if (missing !== undefined)

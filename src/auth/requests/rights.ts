@@ -12,9 +12,7 @@ import type { Access, Action } from '../policy.ts'
 /** Input for computing a request's required permissions: the same fields that its handler reads. */
 export interface RightsRequest {
   field(name: string): string | undefined
-  /**
-   * Returns the original topic of the record at an offset of the log. Undefined if there is none.
-   */
+  /** Returns the original topic of the record at an offset of the log. Undefined if there is none. */
   topicOfRecord(physicalOffset: number): string | undefined
   readonly clusterName: string
 }

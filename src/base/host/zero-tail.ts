@@ -3,10 +3,7 @@ import fs from 'node:fs'
 /** Bytes per read: small enough for the CPU cache. */
 const PART_BYTES = 256 * 1024
 
-/**
- * Alignment of reads that bypass the page cache: the largest block size of common devices and file
- * systems.
- */
+/** Alignment of reads that bypass the page cache: the largest block size of common devices and file systems. */
 export const BLOCK_BYTES = 4096
 
 /** TypeScript declares this only with its DOM library. */

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
-import { whenLoaded } from '../../base/not-loaded.ts'
 import { mapConcurrently } from '../../base/map-concurrently.ts'
+import { whenLoaded } from '../../base/not-loaded.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -15,10 +15,7 @@ import { DeletionMarks } from '../tables/metadata/deletion-marks.ts'
 import type { Producers } from '../topics/producers/producers.ts'
 import { isPrivateRecord } from '../topics/retries/copy-origins.ts'
 
-/**
- * Maximum number of results of a query by key (maxMsgsNumBatch), and by unique key
- * (defaultQueryMaxNum).
- */
+/** Maximum number of results of a query by key (maxMsgsNumBatch), and by unique key (defaultQueryMaxNum). */
 const QUERY_COUNT_MAX = 64
 const UNIQUE_QUERY_COUNT_MAX = 32
 

@@ -108,10 +108,7 @@ function getInfo({ counters }: Broker): InfoPairs {
   ]
 }
 
-/**
- * Numbers of messages in users' topics, at the last two midnights and now. Tools compute the
- * differences.
- */
+/** Numbers of messages in users' topics, at the last two midnights and now. Tools compute the differences. */
 function dailyTotalsInfo({ counters }: Broker): InfoPairs {
   const { todayMorning, userFetched, userPut, yesterdayMorning } = counters
   return [

@@ -11,6 +11,7 @@ import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerFeature, Takeover } from '../tables/lifecycle/broker-feature.ts'
 import { QueueCursor } from './delivery/queue-cursor.ts'
 import { type BrowsedMessage, type BrowseRequest, browse, statusOf } from './delivery/queue-reports.ts'
+import { type EngineParts, EngineRun } from './engine-run.ts'
 import type { CheckpointOffsets } from './journal/entry-head.ts'
 import { JournalReplay } from './journal/journal-replay.ts'
 import { MessageLookup } from './journal/message-lookup.ts'
@@ -24,7 +25,6 @@ import type { QueueState } from './model/queue-state.ts'
 import type { GetRequest, Receiver, Subscription } from './model/receiver.ts'
 import type { SyncNeed } from './model/sync-need.ts'
 import type { Publication, Publisher } from './publisher.ts'
-import { type EngineParts, EngineRun } from './engine-run.ts'
 
 /** Interval at which a replica reads the journal, and at which a failed load is retried. */
 const JOURNAL_POLL_MS = { used: 250, unused: 2000 } as const

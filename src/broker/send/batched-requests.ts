@@ -17,10 +17,7 @@ const TIMER_PROPERTIES = [
   PropertyName.TIMER_DEL_UNIQKEY,
 ]
 
-/**
- * Whether messages in this range may have properties that batches do not support, or that are
- * invalid.
- */
+/** Whether messages in this range may have properties that batches do not support, or that are invalid. */
 export function mayNeedCheck(batch: Buffer, at: number, end: number): boolean {
   const bytes = batch.subarray(at, end)
   return CHECKED_NAME_FRAGMENTS.some((name) => bytes.includes(name))

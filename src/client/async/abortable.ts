@@ -1,9 +1,6 @@
 /** Options of all calls that wait for a server. */
 export interface AbortOptions {
-  /**
-   * Stops waiting: the call rejects with the reason of the signal. The server may still process the
-   * request.
-   */
+  /** Stops waiting: the call rejects with the reason of the signal. The server may still process the request. */
   readonly signal?: AbortSignal | undefined
 }
 

@@ -14,9 +14,7 @@ import type { RouteCache } from './route-cache.ts'
 /** Timeout for all requests except sends and pulls. */
 export const REQUEST_TIMEOUT_MS = 3000
 
-/**
- * Which message to find if several have the same time: the first (`LOWER`) or the last (`UPPER`).
- */
+/** Which message to find if several have the same time: the first (`LOWER`) or the last (`UPPER`). */
 export type Boundary = 'LOWER' | 'UPPER'
 
 /** A failed message that its consumer returns to the broker. */
@@ -67,10 +65,7 @@ export class BrokerRequests {
     return this.#offset(RequestCode.GET_MIN_OFFSET, queue, {})
   }
 
-  /**
-   * Returns the offset of the first message that was stored at `timestampMs` or later, or the end
-   * of the queue.
-   */
+  /** Returns the offset of the first message that was stored at `timestampMs` or later, or the end of the queue. */
   async searchOffset(
     queue: MessageQueue,
     timestampMs: number,

@@ -40,10 +40,7 @@ export interface InstanceOptions {
   readonly origin?: ToolOrigin | undefined
 }
 
-/**
- * State that the producers and consumers of a client share: connections, routes, heartbeats and
- * message ids.
- */
+/** State that the producers and consumers of a client share: connections, routes, heartbeats and message ids. */
 export class ClientInstance {
   readonly host: Host
   /** Unique in the cluster: `ip@name`. */
@@ -135,10 +132,7 @@ export class ClientInstance {
     if (this.#popConsumers.get(group) === listener) this.#popConsumers.delete(group)
   }
 
-  /**
-   * @throws ClientError invalidParameter when this client already has a transaction producer of the
-   *   group
-   */
+  /** @throws ClientError invalidParameter when this client already has a transaction producer of the group */
   addChecker(group: string, checker: TransactionChecker): void {
     if (this.#transactionCheckers.has(group)) {
       throw new ClientError(

@@ -50,10 +50,7 @@ export class Heartbeats {
   readonly #members = new Set<HeartbeatMember>()
   readonly #sentHeartbeats = new WeakMap<RemotingConnection, SentHeartbeat>()
   #version = 0
-  /**
-   * Whether heartbeats go to all masters of the cluster, or only to the brokers of this client's
-   * topics.
-   */
+  /** Whether heartbeats go to all masters of the cluster, or only to the brokers of this client's topics. */
   #includesAllMasters = false
   #timer: Timer | undefined
 
@@ -98,27 +95,18 @@ export class Heartbeats {
     return [...this.#producerGroups.keys()]
   }
 
-  /**
-   * Sends a heartbeat to all brokers and waits for the responses. Skips brokers that cannot be
-   * reached.
-   */
+  /** Sends a heartbeat to all brokers and waits for the responses. Skips brokers that cannot be reached. */
   async sendToAll(): Promise<void> {
     this.#version++
     await Promise.all([...this.addresses()].map((address) => this.#tryToReach(address)))
   }
 
-  /**
-   * Sends a heartbeat to these brokers unless they have the current one. Skips brokers that cannot
-   * be reached.
-   */
+  /** Sends a heartbeat to these brokers unless they have the current one. Skips brokers that cannot be reached. */
   async reach(addresses: readonly string[]): Promise<void> {
     await Promise.all(addresses.map((address) => this.#tryToReach(address)))
   }
 
-  /**
-   * Sends heartbeats to all masters of the cluster from now on, since each of them may check
-   * transactions.
-   */
+  /** Sends heartbeats to all masters of the cluster from now on, since each of them may check transactions. */
   async includeAllMasters(): Promise<void> {
     this.#includesAllMasters = true
     await this.#masters.refresh()
@@ -154,9 +142,7 @@ export class Heartbeats {
     this.#sentHeartbeats.delete(connection)
   }
 
-  /**
-   * Called for a new connection. Sends a heartbeat if the server is a broker that receives them.
-   */
+  /** Called for a new connection. Sends a heartbeat if the server is a broker that receives them. */
   connected(address: string): void {
     if (this.addresses().has(address)) void this.#tryToReach(address)
   }

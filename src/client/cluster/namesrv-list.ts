@@ -14,10 +14,7 @@ export interface NamesrvListParts {
   readonly start: number
 }
 
-/**
- * NameServers of a client. It uses one of them, and changes to the next when that one does not
- * respond.
- */
+/** NameServers of a client. It uses one of them, and changes to the next when that one does not respond. */
 export class NamesrvList {
   readonly #servers: ServerList
   readonly #remoting: RemotingClient

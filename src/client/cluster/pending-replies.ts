@@ -21,10 +21,7 @@ export interface ExpectedReply {
   forget(): void
 }
 
-/**
- * Requests of a client that wait for replies, by correlation id
- * (docs/protocol/requests.md#replies).
- */
+/** Requests of a client that wait for replies, by correlation id (docs/protocol/requests.md#replies). */
 export class PendingReplies {
   readonly #clock: Clock
   readonly #random: Random

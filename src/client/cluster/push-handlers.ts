@@ -28,10 +28,7 @@ export interface GroupListener {
   runningInfo(isVerbose: boolean): ConsumerRunningInfo
   /** Returns the offsets to commit for the queues of a topic. */
   commitOffsets(topic: string): ReadonlyMap<MessageQueue, number>
-  /**
-   * Runs the handler for one message on behalf of an operator. Returns undefined if there is no
-   * handler.
-   */
+  /** Runs the handler for one message on behalf of an operator. Returns undefined if there is no handler. */
   consumeDirectly(message: ReceivedMessage): Promise<ConsumeMessageDirectlyResult> | undefined
 }
 
@@ -57,10 +54,7 @@ export interface PushListeners {
   checker(group: string): TransactionChecker | undefined
 }
 
-/**
- * Handlers for requests that brokers send over the client's connections
- * (docs/protocol/requests.md#clients).
- */
+/** Handlers for requests that brokers send over the client's connections (docs/protocol/requests.md#clients). */
 export function pushHandlers(listeners: PushListeners): HandlersByCode {
   return {
     [RequestCode.NOTIFY_CONSUMER_IDS_CHANGED]: (request) => {
@@ -120,9 +114,7 @@ function unknownGroupResponse(group: string): Response {
   return { code: ResponseCode.SYSTEM_ERROR, remark }
 }
 
-/**
- * Reads the message record in the body of a request. A half message has its real topic and queue.
- */
+/** Reads the message record in the body of a request. A half message has its real topic and queue. */
 function messageIn({ body }: Request, brokerName: string): ReceivedMessage | undefined {
   const scan = new RecordScan()
   const offset = body.length >= 36 ? int64At(body, 28) : 0

@@ -213,9 +213,7 @@ export class RouteCache {
     return route
   }
 
-  /**
-   * Called after a message was sent with the template route. Loads the route of the new topic soon.
-   */
+  /** Called after a message was sent with the template route. Loads the route of the new topic soon. */
   expectNewTopic(topic: string): void {
     if (!this.#newTopicTimers.has(topic)) this.#loadNewTopic(topic, NEW_TOPIC_ATTEMPTS)
   }

@@ -10,10 +10,7 @@ import { isLogicalQueue, routedQueues } from '../../protocol/model/queue-mapping
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
 import { ClientError } from '../client-error.ts'
 
-/**
- * Maximum number of queues per broker that a producer uses before the topic exists (as
- * DefaultMQProducer).
- */
+/** Maximum number of queues per broker that a producer uses before the topic exists (as DefaultMQProducer). */
 export const NEW_TOPIC_QUEUES = 4
 
 /** Maximum number of queues of a topic over all brokers. A server sets the number, and each takes memory. */
@@ -23,10 +20,7 @@ const ROUTE_QUEUES_MAX = 4 * TOPIC_QUEUES_MAX
 export interface TopicRoute {
   readonly topic: string
   readonly data: TopicRouteData
-  /**
-   * Whether the topic does not exist yet. The queues are then those that its first message would
-   * create.
-   */
+  /** Whether the topic does not exist yet. The queues are then those that its first message would create. */
   readonly isTemplate: boolean
   /** Writable queues, sorted by broker and queue id. */
   readonly writeQueues: readonly MessageQueue[]
@@ -77,10 +71,7 @@ export function brokerNameOf(route: TopicRoute | undefined, queue: MessageQueue)
   return (isLogicalQueue(queue) ? route?.leaders[queue.queueId] : undefined) ?? queue.brokerName
 }
 
-/**
- * Computes the queues of a topic that does not exist yet from the route of the template topic
- * (TBW102).
- */
+/** Computes the queues of a topic that does not exist yet from the route of the template topic (TBW102). */
 export function templateRouteOf(topic: string, data: TopicRouteData): TopicRoute {
   const queueDatas = data.queueDatas.map((queues) => {
     const count = Math.min(NEW_TOPIC_QUEUES, queues.readQueueNums)

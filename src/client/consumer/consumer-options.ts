@@ -27,10 +27,7 @@ export interface ConsumerOptions {
    * messages; failed ones are not retried unless `ordered`. Default: `cluster`.
    */
   readonly mode?: 'cluster' | 'broadcast'
-  /**
-   * Handles the messages of a queue one at a time, in order, on one client of the group. Default:
-   * false.
-   */
+  /** Handles the messages of a queue one at a time, in order, on one client of the group. Default: false. */
   readonly ordered?: boolean
   /**
    * Where a group starts in a queue without a committed offset: `earliest`, `latest`, or a time as
@@ -71,10 +68,7 @@ export interface ConsumerOptions {
   readonly flow?: { readonly countMax?: number; readonly bytesMax?: number; readonly spanMax?: number }
   /** Maximum number of messages per pull. Brokers limit it too, to 32 by default. Default: 32. */
   readonly pullBatchMax?: number
-  /**
-   * How long a broker holds a pull request while the queue has no new messages, in milliseconds.
-   * Default: 15000.
-   */
+  /** How long a broker holds a pull request while the queue has no new messages, in milliseconds. Default: 15000. */
   readonly pullSuspendMs?: number
   /** How long `close` waits for running handlers, in milliseconds. Default: 10000. */
   readonly drainMs?: number

@@ -46,21 +46,13 @@ export interface LitePullOptions {
    * as a Date or milliseconds since 1970. Default: `latest`.
    */
   readonly from?: StartFrom
-  /**
-   * Whether offsets are committed every 5 s and on `close`. Otherwise only `commit` does it.
-   * Default: true.
-   */
+  /** Whether offsets are committed every 5 s and on `close`. Otherwise only `commit` does it. Default: true. */
   readonly autoCommit?: boolean
-  /**
-   * Assigns queues to the clients of the group. Default: `allocateAveragely`, in contiguous blocks.
-   */
+  /** Assigns queues to the clients of the group. Default: `allocateAveragely`, in contiguous blocks. */
   readonly strategy?: AllocateStrategy
   /** Maximum number of messages per pull. Brokers limit it too, to 32 by default. Default: 32. */
   readonly pullBatchMax?: number
-  /**
-   * How long a broker holds a pull request while the queue has no new messages, in milliseconds.
-   * Default: 15000.
-   */
+  /** How long a broker holds a pull request while the queue has no new messages, in milliseconds. Default: 15000. */
   readonly pullSuspendMs?: number
 }
 

@@ -48,16 +48,11 @@ export interface PopOptions {
    * acknowledged by then, it is delivered again. Default: 60000.
    */
   readonly invisibleMs?: number
-  /**
-   * Where a new group starts. `latest` is the end of the queues at the first fetch. Default:
-   * `earliest`.
-   */
+  /** Where a new group starts. `latest` is the end of the queues at the first fetch. Default: `earliest`. */
   readonly from?: 'latest' | 'earliest'
   /** Maximum number of handlers of `run` at the same time. Default: 20. */
   readonly concurrency?: number
-  /**
-   * How often `run` retries a failed message before it goes to the dead-letter queue. Default: 16.
-   */
+  /** How often `run` retries a failed message before it goes to the dead-letter queue. Default: 16. */
   readonly retriesMax?: number
   /** How long `close` waits for running handlers, in milliseconds. Default: 10000. */
   readonly drainMs?: number

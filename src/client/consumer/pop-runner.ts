@@ -34,9 +34,7 @@ export interface PopSource {
 export interface PopRunnerSettings {
   /** Maximum number of handlers that run at the same time. */
   readonly concurrency: number
-  /**
-   * How long a message is hidden from other clients. This is also the time limit of its handler.
-   */
+  /** How long a message is hidden from other clients. This is also the time limit of its handler. */
   readonly invisibleMs: number
   /** Maximum number of retries before a message goes to the dead-letter queue. */
   readonly retriesMax: number

@@ -20,9 +20,7 @@ import type { Settler } from './settler.ts'
 export interface PullOptions extends AbortOptions {
   /** Maximum number of messages. A pop consumer returns at most 32. Default: 32. */
   readonly max?: number
-  /**
-   * How long to wait for the first message, in milliseconds. 0 does not wait. Default: no limit.
-   */
+  /** How long to wait for the first message, in milliseconds. 0 does not wait. Default: no limit. */
   readonly waitMs?: number
 }
 
@@ -44,10 +42,7 @@ export class PullSession {
   readonly #waiting = new Set<() => void>()
   #isClosed = false
 
-  /**
-   * @param isManual whether messages wait for `ack`. Otherwise the next pull acknowledges those
-   *   before it.
-   */
+  /** @param isManual whether messages wait for `ack`. Otherwise the next pull acknowledges those before it. */
   constructor(parts: { clock: Clock; assigned: AssignedQueues; settler: Settler; isManual: boolean }) {
     this.#clock = parts.clock
     this.#assigned = parts.assigned

@@ -53,10 +53,7 @@ export class RetrySender {
   readonly #reconsumeTimesMax: number
   readonly #sender: Sender
 
-  /**
-   * @param reconsumeTimesMax maximum number of retries before a message goes to the dead-letter
-   *   queue
-   */
+  /** @param reconsumeTimesMax maximum number of retries before a message goes to the dead-letter queue */
   constructor(instance: ClientInstance, group: string, reconsumeTimesMax: number) {
     this.#instance = instance
     this.#group = group

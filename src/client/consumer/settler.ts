@@ -47,9 +47,7 @@ export class Settler {
     this.#assigned.settle(cached)
   }
 
-  /**
-   * Called when a handler has thrown. Resolves when the message is settled or waits for its retry.
-   */
+  /** Called when a handler has thrown. Resolves when the message is settled or waits for its retry. */
   async fail(cached: CachedMessage, error: unknown): Promise<void> {
     const { isOrdered, isBroadcast } = this.#settings
     if (isPermanentFailure(cached, error)) await this.#deadLetter(cached, error)

@@ -109,9 +109,7 @@ export class MessagePreparer {
     this.#options = options
   }
 
-  /**
-   * @throws ClientError invalidParameter, messageIllegal when no broker would accept the message
-   */
+  /** @throws ClientError invalidParameter, messageIllegal when no broker would accept the message */
   one(message: Message, extra: MessageExtra = nothing): PreparedMessage {
     checkMessage(message)
     const { topic } = message

@@ -5,8 +5,8 @@ import { decompressBody } from '../../protocol/message/message-body.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName, parseProperties } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { ResponseRecordCursor } from '../../protocol/message/response-record-cursor.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { ResponseRecordCursor } from '../../protocol/message/response-record-cursor.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
@@ -121,10 +121,7 @@ export class ReceivedMessage {
     return (this.properties.get(PropertyName.KEYS) ?? '').split(' ').filter((key) => key !== '')
   }
 
-  /**
-   * Id from the sender, or from the broker if the sender set none. It is the same for every
-   * delivery.
-   */
+  /** Id from the sender, or from the broker if the sender set none. It is the same for every delivery. */
   get messageId(): string {
     return this.properties.get(PropertyName.UNIQ_KEY) ?? this.offsetMessageId
   }

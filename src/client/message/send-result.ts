@@ -9,10 +9,7 @@ export interface StoredMessage {
   readonly offsetMessageId: string
   readonly queue: MessageQueue
   readonly queueOffset: number
-  /**
-   * Handle for `recall`. Only for messages with `delayMs` or `deliverAtMs`, and from brokers that
-   * support it.
-   */
+  /** Handle for `recall`. Only for messages with `delayMs` or `deliverAtMs`, and from brokers that support it. */
   readonly recallHandle?: string | undefined
 }
 
@@ -21,10 +18,7 @@ export interface SendOk extends StoredMessage {
   readonly status: 'SEND_OK'
 }
 
-/**
- * The message is stored, but the disk or a replica did not confirm it in time. It is lost if the
- * machine fails now.
- */
+/** The message is stored, but the disk or a replica did not confirm it in time. It is lost if the machine fails now. */
 export interface SendUnsure extends StoredMessage {
   readonly status: 'FLUSH_DISK_TIMEOUT' | 'FLUSH_SLAVE_TIMEOUT' | 'SLAVE_NOT_AVAILABLE'
 }

@@ -1,7 +1,4 @@
-/**
- * How long a broker is avoided after a send with at least this latency (RocketMQ's
- * MQFaultStrategy), slowest first.
- */
+/** How long a broker is avoided after a send with at least this latency (RocketMQ's MQFaultStrategy), slowest first. */
 const avoidanceByLatency = [
   { latencyMs: 15_000, pauseMs: 30_000 },
   { latencyMs: 5000, pauseMs: 10_000 },

@@ -40,20 +40,14 @@ import { Sender } from './sender.ts'
 
 /** Options of a producer: retries, limits and compression. */
 export interface ProducerOptions {
-  /**
-   * Name of the producer group. Producers with the same purpose share it. Default:
-   * `ternmq-producer`.
-   */
+  /** Name of the producer group. Producers with the same purpose share it. Default: `ternmq-producer`. */
   readonly group?: string
   /**
    * Time limit of a send with all its retries, in milliseconds. The search for the brokers of a new
    * topic does not count. Default: 3000.
    */
   readonly timeoutMs?: number
-  /**
-   * How often a failed send is retried at another broker. Not used if the program chooses the
-   * queue. Default: 2.
-   */
+  /** How often a failed send is retried at another broker. Not used if the program chooses the queue. Default: 2. */
   readonly retries?: number
   /** Maximum number of sends in flight. Further sends wait. Default: 1024. */
   readonly inFlightMax?: number
@@ -67,10 +61,7 @@ export interface ProducerOptions {
    * Default: `zlib`.
    */
   readonly compression?: BodyCompression
-  /**
-   * Maximum size of a body before compression, in bytes. RocketMQ's brokers have the same limit.
-   * Default: 4 MiB.
-   */
+  /** Maximum size of a body before compression, in bytes. RocketMQ's brokers have the same limit. Default: 4 MiB. */
   readonly bodyBytesMax?: number
   /** Combines single sends into batches. Default: none, each message is sent alone. */
   readonly linger?: LingerOptions
@@ -80,10 +71,7 @@ export interface ProducerOptions {
 
 /** Options of a single send: its queue and time limit. */
 export interface SendOptions extends QueueChoice, AbortOptions {
-  /**
-   * Time limit of this send with all its retries, in milliseconds. Default: the `timeoutMs` of the
-   * producer.
-   */
+  /** Time limit of this send with all its retries, in milliseconds. Default: the `timeoutMs` of the producer. */
   readonly timeoutMs?: number
 }
 

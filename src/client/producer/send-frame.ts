@@ -29,9 +29,7 @@ const codes: Readonly<Record<MessageKind, number>> = {
   reply: RequestCode.SEND_REPLY_MESSAGE_V2,
 }
 
-/**
- * Encodes the fields that are the same for all messages of a sender to a queue, in binary format.
- */
+/** Encodes the fields that are the same for all messages of a sender to a queue, in binary format. */
 export function sendTargetFields(producerGroup: string, queue: MessageQueue): Buffer {
   const fields: readonly (readonly [string, string])[] = [
     ['a', producerGroup],

@@ -75,9 +75,7 @@ export interface PromiseSettlers<Value> {
   reject(error: unknown): void
 }
 
-/**
- * Common part of sends with and without a response: finds the route, the queue and the connection.
- */
+/** Common part of sends with and without a response: finds the route, the queue and the connection. */
 abstract class BaseSendOperation<Value> implements GateEntry {
   readonly bytes: number
   protected readonly port: SendPort

@@ -190,10 +190,7 @@ export class TransactionProducer implements TransactionChecker {
     })
   }
 
-  /**
-   * Accepts no more messages and waits for those in flight. Then the other clients of the group
-   * answer checks.
-   */
+  /** Accepts no more messages and waits for those in flight. Then the other clients of the group answer checks. */
   async close(): Promise<void> {
     await this.#producer.close()
     this.#instance.removeChecker(this.group)

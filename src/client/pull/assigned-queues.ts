@@ -48,10 +48,7 @@ interface Active {
   readonly subscription: Subscription
 }
 
-/**
- * The queues of a consumer: pulls them, provides their messages for handling, and commits their
- * offsets.
- */
+/** The queues of a consumer: pulls them, provides their messages for handling, and commits their offsets. */
 export class AssignedQueues {
   readonly #parts: AssignedQueuesParts
   readonly #active = new Map<string, Active>()
@@ -206,9 +203,7 @@ export class AssignedQueues {
     return this.#commit([...this.#active.values()])
   }
 
-  /**
-   * Stops pulling and providing messages. Running handlers can still settle theirs until `close`.
-   */
+  /** Stops pulling and providing messages. Running handlers can still settle theirs until `close`. */
   stop(): void {
     this.#isClosed = true
     this.#persistTimer?.cancel()

@@ -10,10 +10,7 @@ export const LOCK_RENEWAL_MS = 20_000
 
 /** Result of a lock request. Queues of a broker that did not respond are in neither list. */
 export interface LockResponse {
-  /**
-   * Keys of the queues that this client holds, with the monotonic time until which it can rely on
-   * them.
-   */
+  /** Keys of the queues that this client holds, with the monotonic time until which it can rely on them. */
   readonly held: ReadonlyMap<string, number>
   /** Keys of queues that another client holds. */
   readonly denied: ReadonlySet<string>

@@ -111,10 +111,7 @@ interface OrderedQueueState {
   timer: Timer | undefined
 }
 
-/**
- * Messages of a queue are handled one at a time, in order, and only while this client holds the
- * lock of the queue.
- */
+/** Messages of a queue are handled one at a time, in order, and only while this client holds the lock of the queue. */
 export class OrderedDeliveries implements DeliveryQueue {
   onReady: () => void = () => undefined
   readonly #clock: Clock

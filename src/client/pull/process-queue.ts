@@ -25,21 +25,14 @@ export interface CachedMessage {
   failures: number
 }
 
-/**
- * Unsettled messages of a queue, in order, and the offset that can be committed. RocketMQ's
- * ProcessQueue.
- */
+/** Unsettled messages of a queue, in order, and the offset that can be committed. RocketMQ's ProcessQueue. */
 export class ProcessQueue {
   readonly queue: MessageQueue
   /** Offset of the next pull. */
   nextOffset: number
-  /**
-   * Whether the queue was removed from this consumer. Its messages are no longer pulled or handled.
-   */
+  /** Whether the queue was removed from this consumer. Its messages are no longer pulled or handled. */
   isDropped = false
-  /**
-   * Monotonic time until which this client has locked the queue. Only used by ordered consumers.
-   */
+  /** Monotonic time until which this client has locked the queue. Only used by ordered consumers. */
   lockedUntilMs = Number.POSITIVE_INFINITY
   /** Id of the broker to pull from. 0 is the master. */
   brokerId = 0
@@ -62,10 +55,7 @@ export class ProcessQueue {
   #bytes = 0
   #settled = 0
   #settledSeen = 0
-  /**
-   * Time of the last pull, and of the last settled message as noticed by pulls, in milliseconds
-   * since 1970.
-   */
+  /** Time of the last pull, and of the last settled message as noticed by pulls, in milliseconds since 1970. */
   #lastPullMs: number
   #lastSettledMs: number
 

@@ -19,9 +19,7 @@ const ERROR_DELAY_MS = 1000
 /** Delay after a pull that returned at once without messages. */
 const EMPTY_DELAY_MS = 100
 
-/**
- * Time that a response may take in addition to the long poll. RocketMQ has 15 s and 30 s in total.
- */
+/** Time that a response may take in addition to the long poll. RocketMQ has 15 s and 30 s in total. */
 const RESPONSE_MS_MAX = 15_000
 
 export interface PullSettings {
@@ -50,10 +48,7 @@ export interface PullListener {
   pulled(queue: ProcessQueue, messages: readonly ReceivedMessage[], nextOffset: number): void
   /** The broker has committed the offset that the pull carried. */
   committed(queue: ProcessQueue, offset: number): void
-  /**
-   * The offset does not exist, or an operator has reset the group. The queue must restart at this
-   * offset.
-   */
+  /** The offset does not exist, or an operator has reset the group. The queue must restart at this offset. */
   moved(queue: ProcessQueue, offset: number): void
   /** Damaged messages of the queue were skipped. */
   damaged(queue: ProcessQueue, error: ClientError): void

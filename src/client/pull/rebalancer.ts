@@ -237,10 +237,7 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
     return brokers.consumerIds(this.#settings.group, address)
   }
 
-  /**
-   * Lets a broker of each topic check the filters that are not tags, because only brokers can parse
-   * them.
-   */
+  /** Lets a broker of each topic check the filters that are not tags, because only brokers can parse them. */
   async #checkFilters(): Promise<void> {
     const { routes, brokers, clientId } = this.#instance
     const { group } = this.#settings

@@ -14,9 +14,7 @@ export interface ConsumerDiagnostics {
   consumeDirectly(message: ReceivedMessage): Promise<ConsumeMessageDirectlyResult> | undefined
 }
 
-/**
- * Settings for tools. RocketMQ's tools read those that start with `PROP_` (ConsumerRunningInfo).
- */
+/** Settings for tools. RocketMQ's tools read those that start with `PROP_` (ConsumerRunningInfo). */
 export function runningProperties(
   { clientId, namesrv }: ClientInstance,
   { groupName, consumeType, messageModel, consumeFromWhere }: ConsumerData,

@@ -11,9 +11,7 @@ import { check, checkTopicName, isRecord, type Rule } from '../checks.ts'
 import { clientErrorOf } from '../client-error.ts'
 import { SqlFilter } from './sql-filter.ts'
 
-/**
- * Selects messages of a topic: tags separated by `||`, or an `sql` template. Default: all messages.
- */
+/** Selects messages of a topic: tags separated by `||`, or an `sql` template. Default: all messages. */
 export type Filter = string | SqlFilter
 
 export const FILTER_RULE: Rule = {

@@ -18,10 +18,7 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 
 const PORT = 10_911
 
-/**
- * Called before the broker handles a request. Returns the response, or undefined to let the broker
- * respond.
- */
+/** Called before the broker handles a request. Returns the response, or undefined to let the broker respond. */
 export type Interceptor = (request: Request) => Response | Promise<Response> | undefined
 
 interface StoredQueue {
@@ -31,10 +28,7 @@ interface StoredQueue {
   readonly waiting: Set<() => void>
 }
 
-/**
- * A small broker in memory. It responds to clients, records their requests, and fails when a test
- * requires it.
- */
+/** A small broker in memory. It responds to clients, records their requests, and fails when a test requires it. */
 export class FakeBroker {
   readonly name: string
   /** Number of queues by topic. With TBW102, topics are created by sending to them. */

@@ -40,10 +40,7 @@ export class TestLog implements Logger {
   }
 }
 
-/**
- * Fake NameServers and brokers that a test controls, with real clients, on a simulated network in
- * virtual time.
- */
+/** Fake NameServers and brokers that a test controls, with real clients, on a simulated network in virtual time. */
 export class TestCluster {
   readonly clock = new VirtualClock(1_795_000_000_000)
   readonly network: SimulatedNetwork
@@ -71,9 +68,7 @@ export class TestCluster {
     this.network = new SimulatedNetwork(this.clock, this.#random.fork('net'), { slowShare: 0 })
   }
 
-  /**
-   * Creates a cluster with one NameServer and brokers with these names, each with its own address.
-   */
+  /** Creates a cluster with one NameServer and brokers with these names, each with its own address. */
   static async of(...brokerNames: string[]): Promise<TestCluster> {
     const cluster = new TestCluster()
     await cluster.startNamesrv(NAMESRV)

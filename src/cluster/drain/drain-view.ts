@@ -12,9 +12,9 @@ import {
   GET_REMAINS,
 } from '../../protocol/catalogue/drain-calls.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
-import { DEFAULT_VHOST, DEFAULT_VHOST_DISPUTE, groupOfVhost } from '../../protocol/catalogue/vhosts.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
+import { DEFAULT_VHOST, DEFAULT_VHOST_DISPUTE, groupOfVhost } from '../../protocol/catalogue/vhosts.ts'
 import { nameKeeper } from '../adoption/keeper-change.ts'
 import type { CatalogueParticipant } from '../catalogue/participant.ts'
 import { countSentence } from './sentences.ts'

@@ -1,5 +1,4 @@
-import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
-import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
+import { NO_REPLICA, type ReplicaStatus } from '../../protocol/body/replication-status.ts'
 import type { HaIdentity } from '../../replication/stream/handshake.ts'
 
 type Slave = Pick<HaIdentity, 'address' | 'brokerId'>

@@ -10,8 +10,8 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import { GroupTables } from '../replicas/group-tables.ts'
 import { isLocalTrusted, isTrusted } from '../replicas/trust.ts'
-import type { ReplicaGroupFile } from './replica-group-file.ts'
 import { PeerHosts } from './peer-hosts.ts'
+import type { ReplicaGroupFile } from './replica-group-file.ts'
 
 export interface ReplicationParts {
   readonly host: Host

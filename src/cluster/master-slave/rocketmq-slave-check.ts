@@ -6,8 +6,8 @@ import { type RocketmqRefusal, SAVE_OR_DELETE } from '../../replication/master/r
 import type { MessageStore } from '../../store/message-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
-import type { ReplicaGroupFile } from './replica-group-file.ts'
 import { endsAlike, type OtherLog } from './last-record.ts'
+import type { ReplicaGroupFile } from './replica-group-file.ts'
 
 /** How often an empty slave that cannot be compared is refused. A slave that has just started responds late. */
 const EMPTY_REFUSALS_MAX = 3

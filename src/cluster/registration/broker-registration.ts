@@ -458,9 +458,7 @@ export class BrokerRegistration {
     throw rejectionOf(response.code, response.remark)
   }
 
-  /**
-   * Sends changed topics at the end of the turn. The NameServer merges them with the known ones.
-   */
+  /** Sends changed topics at the end of the turn. The NameServer merges them with the known ones. */
   #topicsChanged(configs: readonly TopicConfig[]): void {
     if (this.#isStopped) return
     if (!this.#hasChanges) this.#broker.host.clock.endOfTurn(() => this.#registerChanged())

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
-import { withTimeout } from '../../base/with-timeout.ts'
 import { pushAll } from '../../base/lists.ts'
+import { withTimeout } from '../../base/with-timeout.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'

@@ -3,8 +3,8 @@ import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
 import type { WebRequest } from '../exchange.ts'
 import { HttpError } from '../http-error.ts'
-import { LoginThrottle } from './login-throttle.ts'
 import type { HttpRequester } from './http-requester.ts'
+import { LoginThrottle } from './login-throttle.ts'
 
 const USER_LENGTH_MAX = 256
 

@@ -1,8 +1,8 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
-import type { Fields } from './fields.ts'
 import {
   count,
   decimal,
+  type Fields,
   listOf,
   objectOf,
   ref,

@@ -1,6 +1,5 @@
 import type { FeatureFactory } from '../../broker/broker.ts'
-import type { FixtureOptions } from '../../broker/test-kit/broker-fixture.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { BrokerFixture, type FixtureOptions } from '../../broker/test-kit/broker-fixture.ts'
 import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
 import { amqpMonitor } from '../amqp/admin/monitor.ts'
 import { amqpModel } from '../amqp/model/amqp-model.ts'

@@ -4,9 +4,9 @@ import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { PastAlerts } from './past-alerts.ts'
 import { Sampler } from './sampler.ts'
-import { TrendStore } from './trend-store.ts'
 import { TrendFile } from './trend-file.ts'
 import { TRENDS_FOLDER } from './trend-settings.ts'
+import { TrendStore } from './trend-store.ts'
 
 const SAVE_MS_MIN = 60_000
 

@@ -9,9 +9,9 @@ import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { RANGE_SECONDS, TREND_RANGES, type TrendStep } from '../../protocol/body/trends.ts'
 import { PastAlerts } from './past-alerts.ts'
 import { type Point, Series } from './series.ts'
-import { keyOf, type SampleValues, TrendStore } from './trend-store.ts'
 import { TrendFile } from './trend-file.ts'
 import { TrendRecorder } from './trend-recorder.ts'
+import { keyOf, type SampleValues, TrendStore } from './trend-store.ts'
 
 const START = 1_800_000_000
 const MIB = 1024 * 1024

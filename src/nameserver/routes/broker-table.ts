@@ -88,9 +88,7 @@ export class Broker {
     return new Map(sorted.map(({ brokerId, address }) => [brokerId, address]))
   }
 
-  /**
-   * Addresses for clients that read: without slaves that lack messages, unless there is no other broker.
-   */
+  /** Addresses for clients that read: without slaves that lack messages, unless there is no other broker. */
   readableAddresses(): Map<number, string> {
     const all = this.addresses()
     const readable = [...all].filter(([id]) => this.members.get(id)?.lacksMessages !== true)
@@ -151,10 +149,7 @@ export class BrokerTable {
     return broker
   }
 
-  /**
-   * Moves a broker to another cluster. Unlike in RocketMQ, its name is then removed from the
-   * previous one.
-   */
+  /** Moves a broker to another cluster. Unlike in RocketMQ, its name is then removed from the previous one. */
   moveTo(broker: Broker, clusterName: string): void {
     if (broker.clusterName === clusterName) return
     this.#leaveCluster(broker)

@@ -1,10 +1,7 @@
 import { setNewest } from '../../base/newest.ts'
 import { copiedString } from '../../base/own-memory.ts'
 
-/**
- * Maximum number of refused names per connection. A process with several brokers uses one
- * connection for all.
- */
+/** Maximum number of refused names per connection. A process with several brokers uses one connection for all. */
 const NAMES_MAX = 64
 
 /** Name and id that a broker has requested. */

@@ -33,10 +33,7 @@ export interface BrokerAddress {
 export interface RouteRules {
   /** Whether a slave may be shown as master while there is none. */
   readonly supportActingMaster: boolean
-  /**
-   * Whether topics that are missing in a registration are deleted. Only for brokers that always
-   * send all topics.
-   */
+  /** Whether topics that are missing in a registration are deleted. Only for brokers that always send all topics. */
   readonly deleteTopicWithBrokerRegistration: boolean
 }
 
@@ -154,9 +151,7 @@ export class RouteTable {
     return broker?.memberAt(brokerAddr) || hasGivenUp ? undefined : holder
   }
 
-  /**
-   * Removes brokers, and the topics of broker names without members. Unknown brokers are ignored.
-   */
+  /** Removes brokers, and the topics of broker names without members. Unknown brokers are ignored. */
   unregister(addresses: Iterable<BrokerAddress>): void {
     const reduced = new Set<Broker>()
     for (const { brokerName, address } of addresses) {
@@ -251,9 +246,7 @@ export class RouteTable {
     return { brokerAddrTable, clusterAddrTable: new Map(clusters) }
   }
 
-  /**
-   * Returns the members of a broker name, none if it is unknown. `cluster` is returned as given.
-   */
+  /** Returns the members of a broker name, none if it is unknown. `cluster` is returned as given. */
   memberGroup(cluster: string, brokerName: string): BrokerMemberGroup {
     return { cluster, brokerName, brokerAddrs: this.#brokers.get(brokerName)?.addresses() ?? new Map() }
   }
@@ -272,10 +265,7 @@ export class RouteTable {
     return brokerNames ? this.#topics.namesOf(brokerNames) : []
   }
 
-  /**
-   * Returns the names of clusters and brokers, which are also topics, and the address of one
-   * broker.
-   */
+  /** Returns the names of clusters and brokers, which are also topics, and the address of one broker. */
   systemTopics(): TopicList {
     const topics: string[] = []
     for (const [clusterName, brokerNames] of this.#brokers.clusters())

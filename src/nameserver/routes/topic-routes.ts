@@ -270,10 +270,7 @@ export class TopicRoutes {
     return this.#namesWhere(({ entries }) => entries.some(({ owner }) => brokerNames.has(owner.brokerName)))
   }
 
-  /**
-   * Returns the topics whose `topicSysFlag` matches. It is the same for all brokers, so only the
-   * first one is read.
-   */
+  /** Returns the topics whose `topicSysFlag` matches. It is the same for all brokers, so only the first one is read. */
   namesByFlag(passes: (topicSysFlag: number) => boolean): TopicNames {
     return this.#namesWhere(
       ({ entries: [first] }) => first !== undefined && passes(first.queues.topicSysFlag),

@@ -7,10 +7,7 @@ import {
   subscriptionDataJson,
 } from '../model/subscription-data.ts'
 
-/**
- * Asks the broker whether it can evaluate a filter expression other than tags: the body of
- * CHECK_CLIENT_CONFIG.
- */
+/** Asks the broker whether it can evaluate a filter expression other than tags: the body of CHECK_CLIENT_CONFIG. */
 export interface ClientConfigCheck {
   readonly clientId: string
   readonly group: string

@@ -53,9 +53,7 @@ export interface ClusterInfo {
   readonly clusterAddrTable: ReadonlyMap<string, readonly string[]>
 }
 
-/**
- * Encodes cluster info. Broker ids are always written without quotes, like by the Java NameServer.
- */
+/** Encodes cluster info. Broker ids are always written without quotes, like by the Java NameServer. */
 export function encodeClusterInfo(info: ClusterInfo): Buffer {
   const brokers = new Map<FastJson, FastJson>()
   for (const [name, broker] of info.brokerAddrTable) brokers.set(name, brokerDataJson(broker, 'bare'))

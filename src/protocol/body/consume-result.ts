@@ -11,10 +11,7 @@ export const consumeResults = [
   'CR_RETURN_NULL',
 ] as const
 
-/**
- * Result of consuming one message on request: the body of a client's response to
- * CONSUME_MESSAGE_DIRECTLY.
- */
+/** Result of consuming one message on request: the body of a client's response to CONSUME_MESSAGE_DIRECTLY. */
 export interface ConsumeMessageDirectlyResult {
   readonly order: boolean
   readonly autoCommit: boolean

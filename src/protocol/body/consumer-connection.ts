@@ -56,10 +56,7 @@ export const contradictionAdvice: Readonly<Record<ContradictionKind, { effect: s
   },
 }
 
-/**
- * Clients and subscriptions of a consumer group: the body of the response to
- * GET_CONSUMER_CONNECTION_LIST.
- */
+/** Clients and subscriptions of a consumer group: the body of the response to GET_CONSUMER_CONNECTION_LIST. */
 export interface ConsumerConnection {
   readonly connections: readonly ClientConnection[]
   /** The group's subscriptions, by topic. */

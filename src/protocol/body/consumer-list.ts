@@ -1,10 +1,7 @@
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields, SHORT_BODY } from '../json/json-fields.ts'
 
-/**
- * Encodes the client ids of a consumer group: the body of the response to
- * GET_CONSUMER_LIST_BY_GROUP.
- */
+/** Encodes the client ids of a consumer group: the body of the response to GET_CONSUMER_LIST_BY_GROUP. */
 export function encodeConsumerList(clientIds: readonly string[]): Buffer {
   return fastJsonBytes({ consumerIdList: clientIds })
 }

@@ -8,10 +8,7 @@ import { TOPIC_QUEUES_MAX } from '../model/topic-config.ts'
 /** Number of queues whose offsets are written in one step. */
 const QUEUES_AT_ONCE = 1024
 
-/**
- * Offsets of all groups of a broker: consumerOffset.json, and the response to
- * GET_ALL_CONSUMER_OFFSET.
- */
+/** Offsets of all groups of a broker: consumerOffset.json, and the response to GET_ALL_CONSUMER_OFFSET. */
 export interface ConsumerOffsets {
   readonly dataVersion: DataVersion
   /** Offsets by queue id, by `topic@group`. */
@@ -34,23 +31,15 @@ export interface OffsetList {
   readonly entries: readonly GroupOffsets[]
 }
 
-/**
- * Range of a queue that a group has popped and may not have acknowledged yet. Messages are popped
- * in order.
- */
+/** Range of a queue that a group has popped and may not have acknowledged yet. Messages are popped in order. */
 export interface PopRange {
-  /**
-   * All messages before this offset are acknowledged, except those whose invisible time was
-   * extended.
-   */
+  /** All messages before this offset are acknowledged, except those whose invisible time was extended. */
   from: number
   /** Offset after the last message with a check point in the revive log. */
   end: number
 }
 
-/**
- * Data that only TernMQ's file contains; RocketMQ ignores these fields. By `topic@group` and queue.
- */
+/** Data that only TernMQ's file contains; RocketMQ ignores these fields. By `topic@group` and queue. */
 export interface OffsetExtensions {
   /** Offsets that were reset by an admin but not yet sent to the group. */
   readonly resets: ReadonlyMap<string, ReadonlyMap<number, number>>

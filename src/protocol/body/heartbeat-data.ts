@@ -8,9 +8,7 @@ import {
   subscriptionDataJson,
 } from '../model/subscription-data.ts'
 
-/**
- * How a group consumes: pull consumer, push consumer (which also pulls internally) or pop consumer.
- */
+/** How a group consumes: pull consumer, push consumer (which also pulls internally) or pop consumer. */
 export const consumeTypes = ['CONSUME_ACTIVELY', 'CONSUME_PASSIVELY', 'CONSUME_POP'] as const
 export type ConsumeType = (typeof consumeTypes)[number]
 

@@ -26,10 +26,7 @@ export function decodeMessageRequestMode(body: JsonBody): MessageRequestModeSett
   return readSetting(JsonFields.ofBody(body, 'message request mode'))
 }
 
-/**
- * Settings by topic and group: messageRequestMode.json, and the response to
- * GET_ALL_MESSAGE_REQUEST_MODE.
- */
+/** Settings by topic and group: messageRequestMode.json, and the response to GET_ALL_MESSAGE_REQUEST_MODE. */
 export type MessageRequestModeTable = ReadonlyMap<string, ReadonlyMap<string, MessageRequestModeSetting>>
 
 export function messageRequestModeTableJson(

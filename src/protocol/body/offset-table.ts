@@ -84,10 +84,7 @@ export function decodeConsumerStatusTable(body: Buffer): Map<string, Map<Message
   )
 }
 
-/**
- * Encodes the lowest offsets of several groups, by queue id: the response to
- * QUERY_CORRECTION_OFFSET.
- */
+/** Encodes the lowest offsets of several groups, by queue id: the response to QUERY_CORRECTION_OFFSET. */
 export function encodeCorrectionOffsets(offsets: ReadonlyMap<number, number | bigint>): Buffer {
   return fastJsonBytes(correctionOffsetsJson(offsets))
 }

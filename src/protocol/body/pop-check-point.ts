@@ -3,10 +3,7 @@ import { JsonFields, readInteger } from '../json/json-fields.ts'
 /** Tags of the messages in the revive log (PopAckConstants). */
 export const PopTag = { CHECK_POINT: 'ck', ACK: 'ack', BATCH_ACK: 'bAck' } as const
 
-/**
- * Messages that one pop received from one queue: the body of a `ck` message (RocketMQ's
- * PopCheckPointBody).
- */
+/** Messages that one pop received from one queue: the body of a `ck` message (RocketMQ's PopCheckPointBody). */
 export interface PopCheckPointBody {
   readonly group: string
   readonly topic: string
@@ -20,10 +17,7 @@ export interface PopCheckPointBody {
   readonly invisibleMs: number
 }
 
-/**
- * Acknowledged messages of a check point: the body of an `ack` or `bAck` message (AckMsg,
- * BatchAckMsg).
- */
+/** Acknowledged messages of a check point: the body of an `ack` or `bAck` message (AckMsg, BatchAckMsg). */
 export type PopAck = Omit<PopCheckPointBody, 'invisibleMs'>
 
 /** Encodes the body of a `ck` message, with the fields in fastjson's order. */

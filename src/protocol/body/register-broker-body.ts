@@ -45,9 +45,7 @@ export interface RegistrationForm {
   readonly compressed: boolean
   /** `bodyCrc` of the body as sent; 0 if it was not calculated. */
   readonly bodyCrc32: number
-  /**
-   * Ordinal of the broker's release. Since 5.0.0 a compressed body ends with the queue mappings.
-   */
+  /** Ordinal of the broker's release. Since 5.0.0 a compressed body ends with the queue mappings. */
   readonly brokerVersion: number
 }
 

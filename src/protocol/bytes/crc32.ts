@@ -30,10 +30,7 @@ export function fillCrcTable(rows: Int32Array, polynomial: number): void {
 
 const sourceView = new ByteView()
 
-/**
- * CRC-32 (the same as in zlib and java.util.zip) of the bytes in `[at, end)`, as an unsigned 32-bit
- * integer.
- */
+/** CRC-32 (the same as in zlib and java.util.zip) of the bytes in `[at, end)`, as an unsigned 32-bit integer. */
 export function crc32Of(source: Buffer, at = 0, end: number = source.length): number {
   if (end - at > LOOP_BYTES_MAX) return longCrc32Of(source, at, end)
   if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)

@@ -8,10 +8,7 @@ export interface HostAddress {
   readonly port: number
 }
 
-/**
- * Size of an address with port in a record: 4 or 16 bytes for the IP address, followed by the port
- * as int32.
- */
+/** Size of an address with port in a record: 4 or 16 bytes for the IP address, followed by the port as int32. */
 export const HOST_BYTES_V4 = 8
 export const HOST_BYTES_V6 = 20
 

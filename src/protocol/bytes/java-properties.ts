@@ -17,10 +17,7 @@ export function parseJavaProperties(text: string): Map<string, string> {
   return properties
 }
 
-/**
- * Writes settings so that Java and `parseJavaProperties` can read them. Escapes only where
- * necessary.
- */
+/** Writes settings so that Java and `parseJavaProperties` can read them. Escapes only where necessary. */
 export function javaPropertiesText(properties: Iterable<readonly [string, string]>): string {
   let text = ''
   for (const [name, value] of properties) {
@@ -32,10 +29,7 @@ export function javaPropertiesText(properties: Iterable<readonly [string, string
 
 const BLANKS = ' \t\f'
 
-/**
- * Splits text into lines. Removes comments, empty lines and leading blanks, and joins continued
- * lines.
- */
+/** Splits text into lines. Removes comments, empty lines and leading blanks, and joins continued lines. */
 function logicalLines(text: string): string[] {
   const lines: string[] = []
   let open: string | undefined

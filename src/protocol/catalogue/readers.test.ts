@@ -26,10 +26,10 @@ import type { EntryKind } from './entry.ts'
 import { valueIn } from './entry-log.ts'
 import { GROUP_REPORT } from './group-report.ts'
 import { GROUPS } from './groups.ts'
-import { VHOSTS } from './vhosts.ts'
 import { MACHINES } from './machines.ts'
 import { decodeOperations, decodePlannedOperation, OPERATIONS } from './operations.ts'
 import { TOPICS } from './topics.ts'
+import { VHOSTS } from './vhosts.ts'
 import { WATCHERS } from './watchers.ts'
 
 type Reader = (text: string) => unknown

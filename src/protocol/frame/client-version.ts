@@ -58,10 +58,7 @@ const minorReleases = [
   ),
 ]
 
-/**
- * Returns the name of a version as in mqadmin: `V5_3_3`, `V5_3_3_SNAPSHOT`, or `HIGHER_VERSION` for
- * later ones.
- */
+/** Returns the name of a version as in mqadmin: `V5_3_3`, `V5_3_3_SNAPSHOT`, or `HIGHER_VERSION` for later ones. */
 export function versionName(ordinal: number): string {
   const early = earliestVersionNames[ordinal]
   if (early !== undefined) return early

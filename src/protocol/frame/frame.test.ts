@@ -6,10 +6,7 @@ import { encodeCommand } from './remoting-command.ts'
 const small = encodeCommand({ code: 34, opaque: 1, body: Buffer.from('small') })
 const large = encodeCommand({ code: 310, opaque: 2, body: Buffer.alloc(20_000, 'x') }, 1)
 
-/**
- * Passes the stream to a reader in pieces of the given sizes, repeated as needed, and returns the
- * frames.
- */
+/** Passes the stream to a reader in pieces of the given sizes, repeated as needed, and returns the frames. */
 function framesOf(stream: Buffer, sizes: readonly number[]): Buffer[] {
   const reader = new FrameReader()
   const frames: Buffer[] = []

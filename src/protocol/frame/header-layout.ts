@@ -30,10 +30,7 @@ export class HeaderLayout {
   readonly valueEnd = new Int32Array(HEADER_FIELDS_MAX)
   /** 1 if the value contains JSON escapes. */
   readonly escaped = new Uint8Array(HEADER_FIELDS_MAX)
-  /**
-   * Index + 1 of the fields with one-letter names, so that the V2 send header can be read without a
-   * search.
-   */
+  /** Index + 1 of the fields with one-letter names, so that the V2 send header can be read without a search. */
   readonly #letters = new Uint16Array(LETTERS)
   /** Heads of the hash chains: index + 1 of the last field for each name length. `#before` has the links. */
   readonly #lastOfLength = new Uint16Array(NAME_LENGTHS)
@@ -156,10 +153,7 @@ export class CachedHeader extends HeaderLayout implements HeaderValues {
     this.#cacheWords()
   }
 
-  /**
-   * Whether the header in `[at, end)` has the same layout. If so, sets `opaque` to its opaque
-   * number.
-   */
+  /** Whether the header in `[at, end)` has the same layout. If so, sets `opaque` to its opaque number. */
   fits(view: DataView, at: number, end: number): boolean {
     const bytes = end - at
     if (bytes !== this.#length) return false

@@ -39,9 +39,7 @@ export class HeaderScan implements HeaderValues {
   #opaqueAt = 0
   #opaqueEnd = 0
 
-  /**
-   * @throws MqError badHeader if the header cannot be parsed; the connection must then be closed
-   */
+  /** @throws MqError badHeader if the header cannot be parsed; the connection must then be closed */
   read(buffer: Buffer, at: number, end: number, serializeType: number): void {
     this.buffer = buffer
     this.at = at
@@ -63,10 +61,7 @@ export class HeaderScan implements HeaderValues {
     return (this.flag & 2) !== 0
   }
 
-  /**
-   * @returns the index of the field, -1 if there is none; of the last one if the name occurs more
-   *   than once
-   */
+  /** @returns the index of the field, -1 if there is none; of the last one if the name occurs more than once */
   find(name: string): number {
     const length = name.length
     if (length === 1) return this.letter(name.charCodeAt(0))

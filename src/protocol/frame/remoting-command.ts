@@ -4,10 +4,7 @@ import { FRAME_LENGTH_MAX, FRAME_PREFIX_BYTES, FrameReader, SerializeType } from
 import { HeaderScan } from './header-scan.ts'
 import { Language, languageName } from './language.ts'
 
-/**
- * A request or response as an object, for code outside the hot path.
- * (docs/protocol/remoting.md#header)
- */
+/** A request or response as an object, for code outside the hot path. (docs/protocol/remoting.md#header) */
 export interface RemotingCommand {
   readonly code: number
   /** Number of the sender's language (`Language`). */

@@ -285,10 +285,7 @@ export const DELETED_COUNT = 'deletedCount'
 /** Header field with the number of closed connections, in the response to TERN_CLOSE_CONNECTION. */
 export const CLOSED_COUNT = 'closedCount'
 
-/**
- * Header field of GET_ALL_SUBSCRIPTIONGROUP_CONFIG that asks for one group only. A TernMQ
- * extension.
- */
+/** Header field of GET_ALL_SUBSCRIPTIONGROUP_CONFIG that asks for one group only. A TernMQ extension. */
 export const ONLY_GROUP = 'onlyGroup'
 
 /** Header field that limits the pages of GET_ALL_TOPIC_CONFIG to static topics. A TernMQ extension. */

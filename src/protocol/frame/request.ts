@@ -36,27 +36,18 @@ export class Request {
     return this.fields[name]
   }
 
-  /**
-   * @throws MqError invalidParameter if the field is missing, or is not a decimal integer from
-   *   -2^53 to 2^53
-   */
+  /** @throws MqError invalidParameter if the field is missing, or is not a decimal integer from -2^53 to 2^53 */
   integer(name: string): number {
     return integerOf(name, this.text(name))
   }
 
-  /**
-   * @throws MqError invalidParameter if the field exists and is not a decimal integer from -2^53 to
-   *   2^53
-   */
+  /** @throws MqError invalidParameter if the field exists and is not a decimal integer from -2^53 to 2^53 */
   optionalInteger<Fallback>(name: string, fallback: Fallback): number | Fallback {
     const text = this.fields[name]
     return text === undefined ? fallback : integerOf(name, text)
   }
 
-  /**
-   * Like Java's Boolean.parseBoolean: "true" in any case is true, everything else and a missing
-   * field are false.
-   */
+  /** Like Java's Boolean.parseBoolean: "true" in any case is true, everything else and a missing field are false. */
   boolean(name: string): boolean {
     return this.fields[name]?.toLowerCase() === 'true'
   }
@@ -78,10 +69,7 @@ export interface Response {
   readonly isCommitted?: boolean
 }
 
-/**
- * Handles one type of request. Expected errors are thrown as MqError, and converted to responses in
- * one place.
- */
+/** Handles one type of request. Expected errors are thrown as MqError, and converted to responses in one place. */
 export type Handler = (request: Request) => Response | Promise<Response>
 
 /** Handlers by request code. */

@@ -1,7 +1,4 @@
-/**
- * All response codes of RocketMQ 5.x with their names (RemotingSysResponseCode and ResponseCode of
- * 5.x head).
- */
+/** All response codes of RocketMQ 5.x with their names (RemotingSysResponseCode and ResponseCode of 5.x head). */
 export const ResponseCode = {
   RPC_TIME_OUT: -1006,
   RPC_SEND_TO_CHANNEL_FAILED: -1004,

@@ -33,10 +33,7 @@ export class RequestSigner {
     }
   }
 
-  /**
-   * Fields that precede all others in the signature, because their names begin with capital
-   * letters.
-   */
+  /** Fields that precede all others in the signature, because their names begin with capital letters. */
   get ownFields(): readonly (readonly [string, string])[] {
     return Object.entries(this.#fields)
   }

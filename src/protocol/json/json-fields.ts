@@ -282,10 +282,7 @@ export class JsonFields {
     return table
   }
 
-  /**
-   * Returns a table with objects as keys. Also accepts keys that contain such an object as a string
-   * (fastjson 1).
-   */
+  /** Returns a table with objects as keys. Also accepts keys that contain such an object as a string (fastjson 1). */
   keyedTable<K, T>(
     name: string,
     readKey: (fields: JsonFields) => K,

@@ -43,10 +43,7 @@ export class JsonScan {
     return true
   }
 
-  /**
-   * Moves to the next key of the current object, and then to its value. Returns false after the
-   * closing brace.
-   */
+  /** Moves to the next key of the current object, and then to its value. Returns false after the closing brace. */
   nextKey(): boolean {
     let next = this.#peek()
     if (next === CLOSE) {

@@ -10,8 +10,8 @@ import {
 } from '../bytes/host-address.ts'
 import { parseProperties } from './message-properties.ts'
 import { crcPropertyAt, PROPERTIES_BYTES_MAX, RecordDraft } from './record-draft.ts'
-import { ResponseRecordCursor } from './response-record-cursor.ts'
 import { RecordScan } from './record-scan.ts'
+import { ResponseRecordCursor } from './response-record-cursor.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
 /** Fields of a message in the commit log, except those that can be derived from the others. */

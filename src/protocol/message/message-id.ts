@@ -2,10 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { int32At, int64At, putInt16, putInt32, putInt64, uint16At } from '../bytes/big-endian.ts'
 import { type HostAddress, ipBytesOf, ipV4TextAt, ipV6TextAt } from '../bytes/host-address.ts'
 
-/**
- * Location of a stored message. Brokers return it in the response to a send, and VIEW_MESSAGE_BY_ID
- * accepts it.
- */
+/** Location of a stored message. Brokers return it in the response to a send, and VIEW_MESSAGE_BY_ID accepts it. */
 export interface OffsetMessageId {
   /** Broker that stored the message. Clients connect to this address. */
   readonly host: HostAddress
@@ -62,15 +59,9 @@ export interface UniqueKeyOrigin {
   readonly ip: string
   /** The process id. Only the lower 16 bits are used. */
   readonly pid: number
-  /**
-   * 32 random bits, to distinguish several clients in one process. Java uses the hash of a class
-   * loader.
-   */
+  /** 32 random bits, to distinguish several clients in one process. Java uses the hash of a class loader. */
   readonly salt: number
-  /**
-   * Difference of local time to UTC. Default: 0. The time in an id begins on the first of the month
-   * in local time.
-   */
+  /** Difference of local time to UTC. Default: 0. The time in an id begins on the first of the month in local time. */
   readonly utcOffsetMs?: number
 }
 
@@ -202,9 +193,7 @@ function monthOf(timeMs: number): { startMs: number; endMs: number } {
   return { startMs: (yearStart + firstDay) * DAY_MS, endMs: (yearStart + endDay) * DAY_MS }
 }
 
-/**
- * Day of the year, counted from 1 March, on which a month begins. Month 0 is March, 11 is February.
- */
+/** Day of the year, counted from 1 March, on which a month begins. Month 0 is March, 11 is February. */
 function monthStartDay(month: number): number {
   return Math.floor((153 * month + 2) / 5)
 }

@@ -1,16 +1,10 @@
 import { MqError } from '../../base/errors.ts'
 import { isPopRetryTopicV2, isRetryTopic, popRetryTopicOf, popRetryTopicV2Of } from '../model/names.ts'
 
-/**
- * Revive queue in the handles of ordered pops, which have no check point
- * (KeyBuilder.POP_ORDER_REVIVE_QUEUE).
- */
+/** Revive queue in the handles of ordered pops, which have no check point (KeyBuilder.POP_ORDER_REVIVE_QUEUE). */
 export const ORDER_REVIVE_QUEUE_ID = 999
 
-/**
- * Origin of a popped message: the topic itself, its retry topic v1, or its retry topic v2
- * (ExtraInfoUtil).
- */
+/** Origin of a popped message: the topic itself, its retry topic v1, or its retry topic v2 (ExtraInfoUtil). */
 export const popOrigins = ['0', '1', '2'] as const
 export type PopOrigin = (typeof popOrigins)[number]
 
@@ -100,10 +94,7 @@ export function messageOffsetInfo(topic: string, queueId: number, queueOffsets: 
   return `${popOriginOf(topic)} ${queueId} ${queueOffsets.join(',')}`
 }
 
-/**
- * Formats an entry of `orderCountInfo` for a queue: the lowest number of previous deliveries of its
- * messages.
- */
+/** Formats an entry of `orderCountInfo` for a queue: the lowest number of previous deliveries of its messages. */
 export function queueOrderCountInfo(topic: string, queueId: number, count: number): string {
   return `${popOriginOf(topic)} ${queueId} ${count}`
 }

@@ -41,10 +41,7 @@ export class PropertyScan {
   readonly #valueEnd = new Int32Array(PROPERTIES_MAX)
   /** Positions of properties with a name but no value. */
   readonly #emptyAt: number[] = []
-  /**
-   * One bit for each existing name (`nameBit`). Makes searches for missing names fast, which are
-   * the most frequent.
-   */
+  /** One bit for each existing name (`nameBit`). Makes searches for missing names fast, which are the most frequent. */
   #nameBits = 0
   /** Search cache: the name that was last searched for each name bit, valid while the layout is the same. */
   readonly #searchedNames = new Array<string>(32).fill('')

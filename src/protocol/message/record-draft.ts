@@ -10,10 +10,7 @@ import { MessageSysFlag } from './sys-flag.ts'
  */
 export const RecordMagic = { V1: 0xdaa320a7 | 0, V2: 0xdaa320ab | 0, BLANK: 0xcbd43194 | 0 } as const
 
-/**
- * Common beginning of both magic codes of messages, and its position in a record. Used to search
- * for records.
- */
+/** Common beginning of both magic codes of messages, and its position in a record. Used to search for records. */
 export const MAGIC_BEGIN = Buffer.from([0xda, 0xa3, 0x20])
 export const MAGIC_AT = 4
 export const SYS_FLAG_AT = 36
@@ -21,19 +18,13 @@ export const SYS_FLAG_AT = 36
 /** Size of a V1 record with IPv4 hosts and without body, topic and properties. */
 export const RECORD_BYTES_MIN = 91
 
-/**
- * Size of the blank record at the end of a commit log file: the number of remaining bytes, and
- * `RecordMagic.BLANK`.
- */
+/** Size of the blank record at the end of a commit log file: the number of remaining bytes, and `RecordMagic.BLANK`. */
 export const BLANK_BYTES = 8
 
 /** Maximum size of the properties, because their length is a Java short. */
 export const PROPERTIES_BYTES_MAX = 32_767
 
-/**
- * Beginning of the property with the CRC of the whole record, and its size with ten digits and a
- * separator.
- */
+/** Beginning of the property with the CRC of the whole record, and its size with ten digits and a separator. */
 export const CRC_PROPERTY = Buffer.from('__CRC32#\u0001')
 export const CRC_PROPERTY_BYTES = 20
 
@@ -66,10 +57,7 @@ export class RecordDraft {
   bodyEnd = 0
   /** UTF-8. More than 127 bytes require a V2 record. */
   topic: Buffer = EMPTY
-  /**
-   * First part of the properties, if they are in two buffers. One separator must be between both
-   * parts.
-   */
+  /** First part of the properties, if they are in two buffers. One separator must be between both parts. */
   front: Buffer = EMPTY
   frontAt = 0
   frontEnd = 0
@@ -155,10 +143,7 @@ export class RecordDraft {
     return crcBytes > 0 ? putCrc(target, at, to, crcBytes) : to
   }
 
-  /**
-   * Size of the CRC property, including a separator before it if the properties do not end with
-   * one.
-   */
+  /** Size of the CRC property, including a separator before it if the properties do not end with one. */
   #crcBytes(): number {
     const { properties, propertiesAt, propertiesEnd } = this
     const isOpen = propertiesEnd > propertiesAt && properties[propertiesEnd - 1] !== SEPARATOR
@@ -196,9 +181,7 @@ export function renewCrc(record: Buffer, at: number, end: number): void {
   if (crcAt < end) putCrc(record, at, crcAt, CRC_PROPERTY_BYTES)
 }
 
-/**
- * Returns the position of the CRC property at the end of the properties; `end` if there is none.
- */
+/** Returns the position of the CRC property at the end of the properties; `end` if there is none. */
 export function crcPropertyAt(properties: Buffer, at: number, end: number): number {
   const crcAt = end - CRC_PROPERTY_BYTES
   // most messages have none, and a call of `compare` costs more than the rest of this function

@@ -25,10 +25,7 @@ export class RecordScan {
   buffer: Buffer = Buffer.alloc(0)
   /** Why the last `read` returned 'bad' or 'cut'. */
   reason = ''
-  /**
-   * Whether everything except the checksums is valid. The position and size of a 'bad' record can
-   * then be trusted.
-   */
+  /** Whether everything except the checksums is valid. The position and size of a 'bad' record can then be trusted. */
   hasValidLayout = false
   at = 0
   /**
@@ -148,10 +145,7 @@ export class RecordScan {
     return this.#checkCrcProperty()
   }
 
-  /**
-   * Checks the property `__CRC32#`, which covers everything before it: ten digits, the least
-   * significant first.
-   */
+  /** Checks the property `__CRC32#`, which covers everything before it: ten digits, the least significant first. */
   #checkCrcProperty(): boolean {
     const { buffer } = this
     const at = crcPropertyAt(buffer, this.propertiesAt, this.propertiesEnd)

@@ -5,9 +5,7 @@ import { RecordScan } from './record-scan.ts'
 /** Size of the beginning of a record, including its physical offset. */
 const HEAD_BYTES = 36
 
-/**
- * Iterates over the consecutive records of a response. Skips damaged records without losing others.
- */
+/** Iterates over the consecutive records of a response. Skips damaged records without losing others. */
 export class ResponseRecordCursor {
   /** The current record. Valid until the next call of `next`. */
   readonly record = new RecordScan()

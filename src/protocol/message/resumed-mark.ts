@@ -10,10 +10,7 @@ export function resumedMark(offset: number): string {
   return `TAGS\u0001${RESUMED}\u0002${RESUMED}\u0001${offset}\u0002`
 }
 
-/**
- * Returns the commit log offset of the resumed message from the property of a marker; undefined for
- * other values.
- */
+/** Returns the commit log offset of the resumed message from the property of a marker; undefined for other values. */
 export function resumedOffsetOf(value: string | undefined): number | undefined {
   return value !== undefined && /^\d{1,15}$/.test(value) ? Number(value) : undefined
 }

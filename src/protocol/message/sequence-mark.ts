@@ -4,10 +4,7 @@ export const SEQUENCE = 'TERN_SEQUENCE'
 /** Maximum number of unconfirmed sends that are repeated in a mark. */
 export const UNSURE_MAX = 32
 
-/**
- * Sequence number of a message, and the state of the previous messages of its producer in the same
- * queue.
- */
+/** Sequence number of a message, and the state of the previous messages of its producer in the same queue. */
 export interface SequenceMark {
   /** Unique name of the producer. */
   readonly producer: string
@@ -15,10 +12,7 @@ export interface SequenceMark {
   readonly number: number
   /** All sends up to this number have ended. They were successful unless listed in `unsure`. */
   readonly settled: number
-  /**
-   * Numbers of failed sends. Their messages may be stored, but the producer received no
-   * confirmation.
-   */
+  /** Numbers of failed sends. Their messages may be stored, but the producer received no confirmation. */
   readonly unsure: readonly number[]
 }
 

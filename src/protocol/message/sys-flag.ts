@@ -1,7 +1,4 @@
-/**
- * Bits of a message's sysFlag, as stored in the commit log and sent as `f` or `sysFlag` in a send
- * request.
- */
+/** Bits of a message's sysFlag, as stored in the commit log and sent as `f` or `sysFlag` in a send request. */
 export const MessageSysFlag = {
   COMPRESSED: 0x1,
   MULTI_TAGS: 0x2,

@@ -52,17 +52,12 @@ export interface ConsumeEndTrace {
 
 export type TraceRecord = PublishTrace | ConsumeStartTrace | ConsumeEndTrace
 
-/**
- * Encodes a record of RocketMQ's message trace (docs/protocol/semantics.md#message-trace,
- * TraceDataEncoder).
- */
+/** Encodes a record of RocketMQ's message trace (docs/protocol/semantics.md#message-trace, TraceDataEncoder). */
 export function encodeTraceRecord(record: TraceRecord): string {
   return fieldsOf(record).join(FIELD_SEPARATOR) + RECORD_END
 }
 
-/**
- * Decodes the body of a trace message. Ignores records that are truncated or of an unknown type.
- */
+/** Decodes the body of a trace message. Ignores records that are truncated or of an unknown type. */
 export function decodeTraceRecords(body: string): TraceRecord[] {
   return traceLinesOf(body).map(({ record }) => record)
 }

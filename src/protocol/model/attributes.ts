@@ -11,10 +11,7 @@ interface AttributeRule {
 /** Rules by the names of attributes. */
 export type AttributeRules = Readonly<Record<string, AttributeRule>>
 
-/**
- * Attributes of topics (RocketMQ's TopicAttributes), without those that this broker does not
- * support.
- */
+/** Attributes of topics (RocketMQ's TopicAttributes), without those that this broker does not support. */
 export const topicAttributeRules: AttributeRules = {
   'queue.type': { isChangeable: false, faultOf: enumValidator(['SimpleCQ', 'BatchCQ'], []) },
   'cleanup.policy': { isChangeable: false, faultOf: enumValidator(['DELETE'], ['COMPACTION']) },

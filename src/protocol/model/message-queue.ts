@@ -28,9 +28,7 @@ export function messageQueueKey(queue: MessageQueue): string {
   return `${queue.topic}@${queue.brokerName}@${queue.queueId}`
 }
 
-/**
- * Returns the text of the queue in RocketMQ's Java class. The consistent-hash strategy hashes it.
- */
+/** Returns the text of the queue in RocketMQ's Java class. The consistent-hash strategy hashes it. */
 export function messageQueueText(queue: MessageQueue): string {
   return `MessageQueue [topic=${queue.topic}, brokerName=${queue.brokerName}, queueId=${queue.queueId}]`
 }

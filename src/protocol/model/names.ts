@@ -8,10 +8,7 @@ export const RETRY_TOPIC_LENGTH_MAX = 512
 const SHORT_TOPIC_LENGTH_MAX = 127
 const SHORT_RETRY_TOPIC_LENGTH_MAX = 255
 
-/**
- * Maximum length of a group name (RocketMQ up to 5.3.3; clients of later releases reject more than
- * 120 characters).
- */
+/** Maximum length of a group name (RocketMQ up to 5.3.3; clients of later releases reject more than 120 characters). */
 export const GROUP_LENGTH_MAX = 255
 
 /** Prefixes of the topics with a group's retry messages and with its dead letters. */
@@ -147,10 +144,7 @@ export function checkTopicToSend(topic: string): void {
     throw new MqError('noPermission', `sending to the system topic ${topic} is forbidden`)
 }
 
-/**
- * Whether a group exists without being created, because it is predefined or internal
- * (`CID_RMQ_SYS_*`).
- */
+/** Whether a group exists without being created, because it is predefined or internal (`CID_RMQ_SYS_*`). */
 export function isSystemGroup(group: string): boolean {
   return predefinedGroups.has(group) || hasSystemPrefix(group)
 }
@@ -185,10 +179,7 @@ export function popRetryTopicOf(group: string, topic: string): string {
   return `${RETRY_TOPIC_PREFIX}${group}_${topic}`
 }
 
-/**
- * The pop retry topic with `enableRetryTopicV2`. Names cannot contain `+`, so group and topic can be
- * separated.
- */
+/** The pop retry topic with `enableRetryTopicV2`. Names cannot contain `+`, so group and topic can be separated. */
 export function popRetryTopicV2Of(group: string, topic: string): string {
   return `${RETRY_TOPIC_PREFIX}${group}+${topic}`
 }

@@ -3,10 +3,7 @@ import type { FastJson } from '../json/fastjson.ts'
 import { type JsonFields, readInteger, readText } from '../json/json-fields.ts'
 import { SUBSCRIBE_ALL, type TagExpression } from './tag-expression.ts'
 
-/**
- * Type of a filter expression. Other types sent by clients are stored, and rejected when they are
- * used.
- */
+/** Type of a filter expression. Other types sent by clients are stored, and rejected when they are used. */
 export const ExpressionType = { TAG: 'TAG', SQL92: 'SQL92' } as const
 
 /** Subscription of a consumer to one topic. */

@@ -38,10 +38,7 @@ export interface SubscriptionGroupConfig {
   readonly subscriptionDataSet?: FastJson
 }
 
-/**
- * Creates a group configuration with the defaults of RocketMQ 5.x (SubscriptionGroupConfig),
- * changed by `given`.
- */
+/** Creates a group configuration with the defaults of RocketMQ 5.x (SubscriptionGroupConfig), changed by `given`. */
 export function subscriptionGroupConfig(
   groupName: string,
   given: Partial<SubscriptionGroupConfig> = {},

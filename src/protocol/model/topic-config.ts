@@ -99,10 +99,7 @@ export function decodeTopicConfig(body: Buffer): TopicConfig {
   return readTopicConfig(JsonFields.ofBody(body, 'topic config'))
 }
 
-/**
- * Text of a topic in a compressed registration: name, read queues, write queues, perm, filter type,
- * attributes.
- */
+/** Text of a topic in a compressed registration: name, read queues, write queues, perm, filter type, attributes. */
 export function topicConfigText(config: TopicConfig): string {
   const { topicName, readQueueNums, writeQueueNums, perm, topicFilterType, attributes } = config
   return [topicName, readQueueNums, writeQueueNums, perm, topicFilterType, writeFastJson(attributes)].join(

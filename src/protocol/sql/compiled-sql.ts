@@ -7,10 +7,7 @@ import { parseSql } from './sql-parser.ts'
 /** Maximum number of characters of an expression. */
 export const EXPRESSION_LENGTH_MAX = 4096
 
-/**
- * Result of an expression. 'error' if RocketMQ's evaluation throws, or if the maximum number of
- * steps is reached.
- */
+/** Result of an expression. 'error' if RocketMQ's evaluation throws, or if the maximum number of steps is reached. */
 export type SqlResult = 'true' | 'false' | 'null' | 'error'
 
 const results: Readonly<Record<Truth, SqlResult>> = {
@@ -20,9 +17,7 @@ const results: Readonly<Record<Truth, SqlResult>> = {
   [Truth.FAULT]: 'error',
 }
 
-/**
- * A compiled SQL92 expression (docs/protocol/semantics.md#sql92-filter). Created by `compileSql`.
- */
+/** A compiled SQL92 expression (docs/protocol/semantics.md#sql92-filter). Created by `compileSql`. */
 export class CompiledSql {
   readonly expression: string
   readonly #test: SqlTest
@@ -39,10 +34,7 @@ export class CompiledSql {
     return this.#evaluation.steps + (this.expression.length >> 2)
   }
 
-  /**
-   * Whether a message with these properties is delivered, which requires that the expression is
-   * true.
-   */
+  /** Whether a message with these properties is delivered, which requires that the expression is true. */
   matches(properties: PropertyScan): boolean {
     this.#evaluation.begin(properties)
     return this.#test(this.#evaluation) === Truth.TRUE && !this.#evaluation.isOutOfSteps

@@ -1,9 +1,6 @@
 import { byteAt } from '../bytes/big-endian.ts'
 
-/**
- * Java's type of a number in an SQL expression. Text that is compared with the number is read as
- * this type.
- */
+/** Java's type of a number in an SQL expression. Text that is compared with the number is read as this type. */
 export type JavaNumberType = 'int' | 'long' | 'double'
 
 /** A number of one of Java's types. Longs beyond 2^53 are bigints, all others are numbers. */
@@ -12,10 +9,7 @@ export interface JavaNumber {
   readonly value: number | bigint
 }
 
-/**
- * Result of a comparison if the text is not a number of the required type. The other results are
- * -1, 0 and 1.
- */
+/** Result of a comparison if the text is not a number of the required type. The other results are -1, 0 and 1. */
 export const NO_NUMBER = 2
 
 const SPACE = 32

@@ -47,10 +47,7 @@ export function equalTest(left: SqlOperand, right: SqlOperand): SqlTest {
   return (message) => equalValues(evaluated(left, message), evaluated(right, message))
 }
 
-/**
- * Compiles `<`, `<=`, `>` and `>=`. NULL on either side gives NULL. Two texts are compared as
- * doubles.
- */
+/** Compiles `<`, `<=`, `>` and `>=`. NULL on either side gives NULL. Two texts are compared as doubles. */
 export function orderTest(order: SqlOrder, left: SqlOperand, right: SqlOperand): SqlTest {
   if (left.kind === 'property') {
     if (right.kind === 'number') return numberTest(left.slot, right.number, outcomes[order], NULL)

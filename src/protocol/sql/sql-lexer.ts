@@ -29,10 +29,7 @@ export interface SqlToken {
   readonly kind: SqlTokenKind
   /** The original text. */
   readonly text: string
-  /**
-   * Start of the token. For the end of the text, position of the last character, as errors report
-   * it.
-   */
+  /** Start of the token. For the end of the text, position of the last character, as errors report it. */
   readonly at: number
 }
 
@@ -41,10 +38,7 @@ const words: ReadonlySet<string> = new Set(wordKinds)
 const signs = ['<>', '>=', '<=', '=', '>', '<', '(', ',', ')', '-', '+'] as const
 
 const blankPattern = /[ \t\n\r\f]+/y
-/**
- * A line comment must end with a line break. Without one, its first `-` is a minus, as in
- * RocketMQ's grammar.
- */
+/** A line comment must end with a line break. Without one, its first `-` is a minus, as in RocketMQ's grammar. */
 const lineCommentPattern = /--[^\n\r]*(?:\r\n|\n|\r)/y
 const blockCommentPattern = /\/\*[^*]*\*(?:\*|[^*/][^*]*\*)*\//y
 const numberPattern = /(\d+\.\d*(?:[eE][+-]?\d+)?|\.\d+(?:[eE][+-]?\d+)?|\d+[eE][+-]?\d+)|0|[1-9]\d*[lL]?/y

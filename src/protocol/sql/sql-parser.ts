@@ -12,10 +12,7 @@ import {
 } from './sql-lexer.ts'
 import { isCondition, type SqlCondition, type SqlNode, type SqlOrder } from './sql-node.ts'
 
-/**
- * Maximum nesting depth. Counts parentheses, signs, NOTs, and comparisons whose left side is a
- * comparison.
- */
+/** Maximum nesting depth. Counts parentheses, signs, NOTs, and comparisons whose left side is a comparison. */
 export const NESTING_MAX = 32
 
 /** Precedence of operators, lowest first. */

@@ -8,10 +8,10 @@ import { RangeSet } from '../../store/files/range-set.ts'
 import { pressureOf } from '../../store/retention/reclaim-plan.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import { backfill } from './backfill.ts'
+import { serveFreeSpace } from './free-space-call.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
 import { serveRecords } from './record-calls.ts'
 import { ASK_AGAIN_MS, awaitedReplicasText, type RepairParts } from './repair-parts.ts'
-import { serveFreeSpace } from './free-space-call.ts'
 import { type Calls, SourceReplicas } from './source-replicas.ts'
 
 const ROUND_MS = 500

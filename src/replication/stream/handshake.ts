@@ -14,10 +14,7 @@ import type { SlaveCommit } from '../../protocol/model/slave-commit.ts'
 import { type Epoch, readEpochs } from '../epochs.ts'
 import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
 
-/**
- * The first bytes of a TernMQ slave. A RocketMQ slave begins with an offset, whose first byte is
- * always 0.
- */
+/** The first bytes of a TernMQ slave. A RocketMQ slave begins with an offset, whose first byte is always 0. */
 export const HANDSHAKE_MAGIC = Buffer.from('TERNMQ01')
 
 /** Maximum size of an unauthenticated slave's message, which consists mainly of its epochs. */

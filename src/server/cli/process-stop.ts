@@ -1,10 +1,7 @@
 import type { ServerStreams } from './server-streams.ts'
 import { startFailureText } from './start-failure.ts'
 
-/**
- * Time for a clean stop after SIGTERM. Then the process ends as if killed, which loses no
- * acknowledged message.
- */
+/** Time for a clean stop after SIGTERM. Then the process ends as if killed, which loses no acknowledged message. */
 const STOP_MS_MAX = 10_000
 
 /**

@@ -1,5 +1,6 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
+import type { LockEnvironment } from '../../base/host/lock/lock-environment.ts'
 import {
   heartbeatTextOf,
   type LockOwner,
@@ -9,7 +10,6 @@ import {
   parseLockOwner,
   parseOwnerInfo,
 } from '../../base/host/lock/lock-owner.ts'
-import type { LockEnvironment } from '../../base/host/lock/lock-environment.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
 

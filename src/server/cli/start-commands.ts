@@ -1,6 +1,5 @@
 import { Argument, type Command, Option } from 'commander'
 import { environmentName, flagName } from '../config/config.ts'
-import { refuseMisspelt, refuseUnsupported, withCurrentNames } from '../config/unsupported-settings.ts'
 import {
   isSettingName,
   mainSettings,
@@ -10,6 +9,7 @@ import {
   settingOf,
 } from '../config/settings.ts'
 import { settingNameOf } from '../config/settings-file.ts'
+import { refuseMisspelt, refuseUnsupported, withCurrentNames } from '../config/unsupported-settings.ts'
 import type { ServerPart } from './server-records.ts'
 import type { ConfigPrintMode, ServerSelection } from './start.ts'
 

@@ -14,7 +14,6 @@ import { REPLACEMENT_CHAR, SAVE_AS_UTF8 } from '../../base/written/text.ts'
 import type { SettingTable } from '../../modules/contract/protocol.ts'
 import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
-import { currentNameOf, refuseMisspelt, refuseUnsupported, suggestSetting } from './unsupported-settings.ts'
 import { isKubernetesVariable } from './kubernetes-variables.ts'
 import {
   type Config,
@@ -24,6 +23,7 @@ import {
   securitySettingNames,
   settingOf,
 } from './settings.ts'
+import { currentNameOf, refuseMisspelt, refuseUnsupported, suggestSetting } from './unsupported-settings.ts'
 
 /** Where a setting's value came from, for docs and errors. */
 export type SettingSource = 'flag' | 'environment' | 'run time' | 'file' | 'default'

@@ -15,10 +15,10 @@ import {
 import { modules } from '../modules.ts'
 import { protocolsOf } from '../protocols.ts'
 import type { SettingSource } from './config.ts'
-import { refuseMisspelt, refuseUnsupported } from './unsupported-settings.ts'
 import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, namesOf, type SettingName, settingOf, settingsWith } from './settings.ts'
 import type { BrokerRole } from './stored-role.ts'
+import { refuseMisspelt, refuseUnsupported } from './unsupported-settings.ts'
 
 /** The settings that RocketMQ also refuses to change at run time (its configBlackList). */
 const STARTUP_ONLY_SETTINGS = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']

@@ -3,8 +3,8 @@ import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { readUserFile } from '../../base/host/real/user-file.ts'
 import { hasLoneBackslash } from '../../base/written/odd-text.ts'
 import { decodeUserText, LineIndex, type UserFile } from '../../base/written/text.ts'
-import { currentNameOf, withCurrentNames } from './unsupported-settings.ts'
 import { isSettingName, settingOf } from './settings.ts'
+import { currentNameOf, withCurrentNames } from './unsupported-settings.ts'
 
 /** A parsed settings file, with its values as text by setting name. */
 export interface SettingsFile {
@@ -57,10 +57,7 @@ export async function readSettingsFile(path: string, flag = '-c'): Promise<Setti
   return isYaml ? parseYaml(file) : parseProperties(text, path)
 }
 
-/**
- * Converts the names of RocketMQ's TLS settings, such as `tls.server.certPath`, to names without
- * dots.
- */
+/** Converts the names of RocketMQ's TLS settings, such as `tls.server.certPath`, to names without dots. */
 export function settingNameOf(name: string): string {
   return name.startsWith('tls.')
     ? name.replace(/\.([a-z])/g, (_, letter: string) => letter.toUpperCase())

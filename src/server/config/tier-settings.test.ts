@@ -8,9 +8,9 @@ import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { maybeSecret } from '../../protocol/model/unused-settings.ts'
 import { testHost } from '../../store/test-kit/test-store.ts'
-import { suggestSetting } from './unsupported-settings.ts'
 import { loadConfig } from './load-config.ts'
 import type { Config } from './settings.ts'
+import { suggestSetting } from './unsupported-settings.ts'
 
 async function read(given: Record<string, string>): Promise<Config> {
   const host = testHost(new MemoryDisk({ clock: new VirtualClock(0) }))

@@ -12,8 +12,8 @@ import { exchangeOf } from '../dashboard/node-exchange.ts'
 import { serveUntilStopped } from '../dashboard/remote-port.ts'
 import type { HttpFlags } from '../dashboard/remote-settings.ts'
 import { socketKeyOf } from '../http/http-port.ts'
-import type { McpSettings } from './mcp-settings.ts'
 import type { McpContext } from './mcp-context.ts'
+import type { McpSettings } from './mcp-settings.ts'
 
 /**
  * Serves MCP over Streamable HTTP until shutdown. There are no sessions: each request carries its credentials.

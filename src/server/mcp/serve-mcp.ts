@@ -5,9 +5,9 @@ import { ToolServer } from '../../mcp/tool-server.ts'
 import { runRemote } from '../dashboard/remote-process.ts'
 import { DIALECTS } from '../dialects.ts'
 import { apiVerbs, loadModuleTools } from '../offers.ts'
+import type { McpContext } from './mcp-context.ts'
 import type { McpSettings } from './mcp-settings.ts'
 import { serveHttp } from './serve-http.ts'
-import type { McpContext } from './mcp-context.ts'
 import { serveStandardStreams } from './standard-streams.ts'
 
 /**

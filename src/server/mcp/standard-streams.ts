@@ -1,8 +1,8 @@
 import { serveStdio } from '@modelcontextprotocol/server/stdio'
 import { errorText } from '../../admin/cli/error-text.ts'
 import type { Caller } from '../../mcp/tool-server.ts'
-import type { McpSettings } from './mcp-settings.ts'
 import type { McpContext } from './mcp-context.ts'
+import type { McpSettings } from './mcp-settings.ts'
 
 /** Serves MCP over stdio to the parent process, until it closes standard input. */
 export async function serveStandardStreams(serving: McpContext, settings: McpSettings): Promise<void> {

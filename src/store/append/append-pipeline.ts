@@ -15,10 +15,7 @@ import { type AppendOutcome, type AppendWaiter, PendingAppends } from './pending
 import { StagedRecords, type StagedSize } from './staged-records.ts'
 import type { StoreClock } from './store-clock.ts'
 
-/**
- * Maximum number of appended bytes that are not written yet. Beyond it, new messages are rejected
- * as busy.
- */
+/** Maximum number of appended bytes that are not written yet. Beyond it, new messages are rejected as busy. */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024
 
 /** Messages up to this size may exceed the write limits by a reserve, so that large ones cannot starve them. */
@@ -273,10 +270,7 @@ export class AppendPipeline {
     return this.#isWriteScheduled ? this.#storeMs : this.#beginTurn()
   }
 
-  /**
-   * Updates the store time of this turn: a turn may take long, and delays count from the store
-   * time.
-   */
+  /** Updates the store time of this turn: a turn may take long, and delays count from the store time. */
   renewStoreTime(): void {
     if (this.#isWriteScheduled) this.#storeMs = this.#time.nowMs()
     else this.#beginTurn()

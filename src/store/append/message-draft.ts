@@ -18,17 +18,12 @@ export class MessageDraft extends RecordDraft {
   /** Hash of the prefix `topic#`, from which the hashes for the key index are computed. */
   keyHash = 0
   readonly keys = new IndexKeys()
-  /**
-   * With SYNC_FLUSH: whether the response waits for the disk (unless the property WAIT is "false").
-   */
+  /** With SYNC_FLUSH: whether the response waits for the disk (unless the property WAIT is "false"). */
   waitsForDisk = true
   /** Whether the record is the commit or abort marker of a Kafka transaction. */
   isMarker = false
 
-  /**
-   * Whether the record gets an entry in its queue. Prepared and rolled-back messages of
-   * transactions do not.
-   */
+  /** Whether the record gets an entry in its queue. Prepared and rolled-back messages of transactions do not. */
   get isQueued(): boolean {
     const transaction = this.sysFlag & TRANSACTION_BITS
     return transaction === TRANSACTION_NONE || transaction === TRANSACTION_COMMIT

@@ -17,10 +17,7 @@ export type AppendOutcome =
   /** Not stored. */
   | 'notWritable'
 
-/**
- * Receives the results of appended messages. One object serves many messages, distinguished by
- * their tokens.
- */
+/** Receives the results of appended messages. One object serves many messages, distinguished by their tokens. */
 export interface AppendWaiter {
   /**
    * Called once per message, in the order of the log. Must not throw, because others wait for the
@@ -55,9 +52,7 @@ export class PendingAppends {
   /** For each record, the latest timestamp that its producer has set. */
   latestMs = new Float64Array(CAPACITY_MIN)
   tokens = new Float64Array(CAPACITY_MIN)
-  /**
-   * Index of the message's first key in `keys`. Its keys end where those of the next message begin.
-   */
+  /** Index of the message's first key in `keys`. Its keys end where those of the next message begin. */
   keysAt = new Int32Array(CAPACITY_MIN)
   queues: (ConsumeQueue | undefined)[] = new Array(CAPACITY_MIN)
   queueIds = new Int32Array(CAPACITY_MIN)

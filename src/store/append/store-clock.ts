@@ -1,9 +1,6 @@
 import type { WatchedClock } from '../../base/watched-clock.ts'
 
-/**
- * Maximum number of remembered clock changes. Delays that began before the oldest one may end early
- * or late.
- */
+/** Maximum number of remembered clock changes. Delays that began before the oldest one may end early or late. */
 const CHANGES_MAX = 64
 
 /** A time from a client within this distance of the current time means "now", because client clocks differ. */

@@ -5,9 +5,9 @@ import { bulkCrc } from '../files/bulk-crc.ts'
 import { RangeSet } from '../files/range-set.ts'
 import { CHECKSUM_BLOCK_BYTES, type ChecksumVerdict, type ReadCheck } from '../files/read-check.ts'
 import { changedBytes } from './changed-byte.ts'
+import type { ChecksumTable } from './checksum-table.ts'
 import { joinedCrc } from './joined-crc.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
-import type { ChecksumTable } from './checksum-table.ts'
 
 /** Size of a record's header up to and including the store time. A rewritten log differs in these bytes. */
 const RECORD_HEAD_BYTES = 80

@@ -8,9 +8,9 @@ import { bulkCrc } from '../files/bulk-crc.ts'
 import type { RangeSet } from '../files/range-set.ts'
 import { CHECKSUM_BLOCK_BYTES, type ChecksumVerdict } from '../files/read-check.ts'
 import { BlockCheck, type CheckedStore, withReadFunction } from './block-check.ts'
-import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
 import { ChecksumTable } from './checksum-table.ts'
 import { type ChecksummedRange, suspectsIn } from './checksummed-range.ts'
+import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
 
 /** Number of log bytes that a checksum scan reads at once. */
 export const SCAN_BYTES = 512 * 1024

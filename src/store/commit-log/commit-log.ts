@@ -234,9 +234,7 @@ export class CommitLog {
     if (end - this.#observedEnd >= OBSERVER_BATCH_BYTES) this.notifyObserver()
   }
 
-  /**
-   * Like `writeSync`, but asynchronous. Bytes appended in the meantime are left to the next write.
-   */
+  /** Like `writeSync`, but asynchronous. Bytes appended in the meantime are left to the next write. */
   async write(): Promise<void> {
     const end = this.end
     this.#isWriting = true
@@ -460,10 +458,7 @@ export class CommitLog {
     if (isFirst) this.files.syncNames()
   }
 
-  /**
-   * Ends the current file with a blank and begins the next. Changes nothing if the next file cannot
-   * be created.
-   */
+  /** Ends the current file with a blank and begins the next. Changes nothing if the next file cannot be created. */
   roll(): void {
     const next = this.files.startOf(this.end) + this.files.fileBytes
     if (next === this.files.endOffset) this.files.create(next)

@@ -7,10 +7,7 @@ export const SECTOR_BYTES = 512
 /** This many consecutive zeros indicate a torn write: the numbers in a valid record header never have so many. */
 const TORN_ZEROS = 24
 
-/**
- * Number of zeros that a record can begin with: its length is below 16 MiB, and mostly below 64
- * KiB.
- */
+/** Number of zeros that a record can begin with: its length is below 16 MiB, and mostly below 64 KiB. */
 const LENGTH_ZEROS = 3
 
 /** Upper limit of lengths whose first byte is zero. */
@@ -32,10 +29,7 @@ export interface LogGap {
 export interface GapRule {
   /** Log offset up to which there may be records. Read only when the walk finds something that is not a record. */
   readonly end: number
-  /**
-   * Offset that the log is known to reach, so that its last records may be damaged too. Default:
-   * unknown.
-   */
+  /** Offset that the log is known to reach, so that its last records may be damaged too. Default: unknown. */
   readonly knownEnd?: number
   /** Called before `end` is read, if the walk finds bytes that are neither a whole record nor zeros. */
   onBad?(offset: number): void

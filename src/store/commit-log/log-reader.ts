@@ -1,8 +1,8 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
-import type { SyncReadPolicy } from '../files/sync-read-policy.ts'
 import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
+import type { SyncReadPolicy } from '../files/sync-read-policy.ts'
 import type { CommitLog } from './commit-log.ts'
 import { durableEndOfFile, LoadedRanges, type LoadLimits, type PageRange, pagesOf } from './loaded-ranges.ts'
 import { ReadDensity, SEPARATE_READ_BYTES_MIN } from './read-density.ts'
@@ -210,10 +210,7 @@ export class LogReader {
     return this.#zeroIfDamaged(target, offset, this.#log.files.readRawSync(target, offset))
   }
 
-  /**
-   * Returns the bytes of a range if the tail's memory has them. The memory may be reused after this
-   * turn.
-   */
+  /** Returns the bytes of a range if the tail's memory has them. The memory may be reused after this turn. */
   inTail(offset: number, bytes: number): Buffer | undefined {
     const chunk = this.#log.tail.find(offset)
     if (!chunk || offset + bytes > chunk.base + chunk.used) return undefined
@@ -242,10 +239,7 @@ export class LogReader {
     return Buffer.allocUnsafe(bytes)
   }
 
-  /**
-   * Drops the cached blocks of the record at this offset, so that the next read loads it from disk
-   * again.
-   */
+  /** Drops the cached blocks of the record at this offset, so that the next read loads it from disk again. */
   forgetRead(offset: number): void {
     const block = this.#blockOf(offset)
     this.#cache.drop(block)
@@ -286,9 +280,7 @@ export class LogReader {
     this.#lastBufferEnd = end
   }
 
-  /**
-   * Returns the block if it is in memory, or can be read quickly, with at least this many bytes.
-   */
+  /** Returns the block if it is in memory, or can be read quickly, with at least this many bytes. */
   #blockWith(block: number, bytes: number): Block | undefined {
     const cached = this.#cache.find(block)
     if (cached && cached.bytes >= bytes) return cached
@@ -342,10 +334,7 @@ export class LogReader {
     return true
   }
 
-  /**
-   * Number of the block of an offset. Blocks are numbered across all files; each file begins with a
-   * new block.
-   */
+  /** Number of the block of an offset. Blocks are numbered across all files; each file begins with a new block. */
   #blockOf(offset: number): number {
     const start = this.#log.files.startOf(offset)
     return (

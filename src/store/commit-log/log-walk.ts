@@ -12,19 +12,14 @@ const READ_BYTES = 4 * 1024 * 1024
 /** Minimum number of bytes needed to classify a position: a length and a magic. */
 const HEAD_BYTES = 8
 
-/**
- * Iterates over the records in the log's files, in order and synchronously: for start-up and tools.
- */
+/** Iterates over the records in the log's files, in order and synchronously: for start-up and tools. */
 export class LogWalk {
   /** The current record. Valid until the next call of `next`. */
   readonly record = new RecordScan()
   /** End offset of the last whole record. */
   end: number
   recordCount = 0
-  /**
-   * Whether the walk ended at bytes that are not a record, as opposed to zeros or the end of the
-   * files.
-   */
+  /** Whether the walk ended at bytes that are not a record, as opposed to zeros or the end of the files. */
   isBad = false
   /** Reason for the end of the walk. */
   reason = ''
@@ -160,10 +155,7 @@ export class LogWalk {
     return true
   }
 
-  /**
-   * Reads more bytes until the current record is complete. Returns false if its file does not
-   * contain all of it.
-   */
+  /** Reads more bytes until the current record is complete. Returns false if its file does not contain all of it. */
   #fillRecord(): boolean {
     const needed = Math.max(this.record.bytes, HEAD_BYTES)
     if (this.end + needed > this.#fileEnd) return false

@@ -3,10 +3,7 @@ import { describe, it } from 'node:test'
 import { SlabAllocator } from '../../base/slabs.ts'
 import { TailMemory } from './tail-memory.ts'
 
-/**
- * Creates a memory with room for two chunks of 1024 bytes, and with `count` full chunks that are
- * not durable.
- */
+/** Creates a memory with room for two chunks of 1024 bytes, and with `count` full chunks that are not durable. */
 function withUnsaved(count: number): TailMemory {
   const tail = new TailMemory(2048)
   for (let index = 0; index < count; index++) tail.begin(1024 * index, 100, 0).used = 1024

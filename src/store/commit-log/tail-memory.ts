@@ -10,10 +10,7 @@ export interface TailChunk {
   used: number
 }
 
-/**
- * Default size of a chunk, if the memory has room for several. A larger message gets a chunk of its
- * own.
- */
+/** Default size of a chunk, if the memory has room for several. A larger message gets a chunk of its own. */
 export const TAIL_CHUNK_BYTES = 1024 * 1024
 
 /** Number of free chunks that may always be kept for reuse: a datasync frees many at once. */

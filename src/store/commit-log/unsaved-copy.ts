@@ -156,10 +156,7 @@ export class UnsavedCopy {
     }
   }
 
-  /**
-   * Truncates an existing file first: after a failed sync, the file system does not save new data
-   * otherwise.
-   */
+  /** Truncates an existing file first: after a failed sync, the file system does not save new data otherwise. */
   #create(): File {
     const file = this.#disk.openSync(this.#temporaryPath, 'create')
     file.truncateSync(0)

@@ -124,10 +124,7 @@ export class ConsumeQueueTable {
     if (this.folders.unreadable.count > 0) this.folders.unreadable.forget(this.folders.dirOf(topic, queueId))
   }
 
-  /**
-   * Returns false if the topic has many queues and this one has no folder. Only an open queue
-   * creates its folder.
-   */
+  /** Returns false if the topic has many queues and this one has no folder. Only an open queue creates its folder. */
   #mayHaveFiles(topic: TopicQueues, queueId: number): boolean {
     if (topic.queueCount < QUEUES_TO_LIST) return true
     topic.idsOnDisk ??= new Set(this.folders.queueIdsOnDisk(topic.topic))

@@ -35,10 +35,7 @@ export type QueueLog = LogOfQueues<ConsumeQueue>
 
 /** A queue, or all queues of a topic, in which consumers wait for messages. */
 export interface ArrivalSource {
-  /**
-   * Number of waiting consumers, maintained by them. Dispatch reports new messages only if it is
-   * not zero.
-   */
+  /** Number of waiting consumers, maintained by them. Dispatch reports new messages only if it is not zero. */
   waiterCount: number
 }
 
@@ -60,15 +57,9 @@ export class ConsumeQueue implements ArrivalSource {
   waiterCount = 0
   /** Set by dispatch when the queue gets a new entry, and cleared when waiting consumers are notified. */
   isTouched = false
-  /**
-   * Whether the queue has received entries since the table last checked for idle queues. Set by the
-   * table.
-   */
+  /** Whether the queue has received entries since the table last checked for idle queues. Set by the table. */
   isUsed = false
-  /**
-   * Queue offset of the next appended message. Ahead of `maxOffset` until that message is
-   * confirmed.
-   */
+  /** Queue offset of the next appended message. Ahead of `maxOffset` until that message is confirmed. */
   nextOffset = 0
   /** End offset of the queue: one more than that of the last entry. */
   maxOffset = 0
@@ -82,10 +73,7 @@ export class ConsumeQueue implements ArrivalSource {
   #logStart = 0
   /** The log's `minOffset` at the time `#logStart` was computed; -1 if `#logStart` must be recomputed. */
   #logStartComputedAt = -1
-  /**
-   * Log offset of the last entry's record, while no entry is in memory; -1 if there is none, or if
-   * it is unknown.
-   */
+  /** Log offset of the last entry's record, while no entry is in memory; -1 if there is none, or if it is unknown. */
   #lastRecordAt = -1
   /** Entries below this offset are in the files. */
   flushedOffset = 0
@@ -93,9 +81,7 @@ export class ConsumeQueue implements ArrivalSource {
   #syncedOffset = 0
   /** Whether a datasync has failed, so that the entries in the files from `#syncedOffset` on may vanish at any time. */
   #hasFailedSync = false
-  /**
-   * Whether the files have entries after the end of the queue, for records that are not in the log.
-   */
+  /** Whether the files have entries after the end of the queue, for records that are not in the log. */
   #hasStaleEntries = false
   #isStartChecked = false
 
@@ -125,10 +111,7 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#isOpen
   }
 
-  /**
-   * Whether the queue was deleted. It can no longer be found, and is empty for code that still
-   * refers to it.
-   */
+  /** Whether the queue was deleted. It can no longer be found, and is empty for code that still refers to it. */
   get isDeleted(): boolean {
     return this.#isDeleted
   }
@@ -200,10 +183,7 @@ export class ConsumeQueue implements ArrivalSource {
     if (from < scannedFrom) this.#dispatchAgain(from, scannedFrom)
   }
 
-  /**
-   * Log offset of the last entry's record; -1 if there is none, or if it is unknown without
-   * reading.
-   */
+  /** Log offset of the last entry's record; -1 if there is none, or if it is unknown without reading. */
   get lastRecordAt(): number {
     return this.maxOffset > this.tail.from ? this.tail.recordAt(this.maxOffset - 1) : this.#lastRecordAt
   }

@@ -9,14 +9,9 @@ export interface LogOfQueues<Queue> {
   readonly minOffset: number
   /** End offset of the last record that consumers may read. */
   readonly confirmedEnd: number
-  /**
-   * Offset up to which the device has the log. Entries of later records are not written to files.
-   */
+  /** Offset up to which the device has the log. Entries of later records are not written to files. */
   readonly durableEnd: number
-  /**
-   * Whether the log is being dispatched again after a crash: queue files may be short, damaged or
-   * missing.
-   */
+  /** Whether the log is being dispatched again after a crash: queue files may be short, damaged or missing. */
   readonly isRecovering: boolean
   readonly sealed: SealedEntries<Queue>
   readonly entryChecksums: EntryChecksums
@@ -29,10 +24,7 @@ export interface LogOfQueues<Queue> {
   hasRecordOf(queue: { readonly topic: string; readonly queueId: number }, entry: QueueEntry): boolean
   /** End of the queue at the last checkpoint; undefined if unknown. */
   savedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
-  /**
-   * Dispatches the records again that begin between `from` and `end` and belong after the queue's
-   * end.
-   */
+  /** Dispatches the records again that begin between `from` and `end` and belong after the queue's end. */
   dispatchAgain(queue: Queue, from: number, end: number): void
   /**
    * Loads entries that the queue has dropped back into its memory, from the log.

@@ -87,10 +87,7 @@ export class QueueEnds {
     this.#file = QUEUE_ENDS_FILE.at(disk, path)
   }
 
-  /**
-   * Reads the ends saved by the last process. If the file is missing or damaged, no ends are
-   * known.
-   */
+  /** Reads the ends saved by the last process. If the file is missing or damaged, no ends are known. */
   load(log: Logger, { deletedTopics, topics }: KnownTopics): void {
     try {
       this.#savedRows = this.#file.read() ?? Buffer.alloc(0)
@@ -120,10 +117,7 @@ export class QueueEnds {
     return false
   }
 
-  /**
-   * Removes the queues of a topic that was deleted when the log ended at `logEnd`: they begin at 0
-   * again.
-   */
+  /** Removes the queues of a topic that was deleted when the log ended at `logEnd`: they begin at 0 again. */
   forgetTopic(topic: string, logEnd: number): void {
     for (const deleted of this.#deletedSince) deleted.set(topic, logEnd)
     const key = keyOf(topic)

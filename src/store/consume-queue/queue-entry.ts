@@ -4,10 +4,7 @@ import { setInt64, viewOf } from '../../protocol/bytes/byte-view.ts'
 /** Bytes of a ConsumeQueue entry: int64 CommitLog offset, int32 record size, int64 tags code. */
 export const CQ_ENTRY_BYTES = 20
 
-/**
- * Size in entries that only fill the space before the first offset of a queue (RocketMQ's
- * ConsumeQueue pre-fill).
- */
+/** Size in entries that only fill the space before the first offset of a queue (RocketMQ's ConsumeQueue pre-fill). */
 export const FILLER_SIZE = 0x7fffffff
 
 /** The tags code of a batch, whose messages have their own tags. No hash or due time has this value. */

@@ -32,10 +32,7 @@ export const INVENTORY_FILE = new StateFile<Buffer>('ternmq/queues', {
   codec: { encode: (lines) => lines, decode: (content) => content },
 })
 
-/**
- * Returns the topics that a store has saved as deleted, with the end of its log at that time.
- * Changes nothing.
- */
+/** Returns the topics that a store has saved as deleted, with the end of its log at that time. Changes nothing. */
 export function deletedTopicsIn(disk: Disk, rootDir: string): ReadonlyMap<string, number> {
   const deleted = new Map<string, number>()
   for (const line of INVENTORY_FILE.in(disk, rootDir).read()?.toString().split('\n') ?? []) {

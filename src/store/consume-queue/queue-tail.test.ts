@@ -2,9 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { QueueTail } from './queue-tail.ts'
 
-/**
- * Creates a ring that has received 300 entries from `from` on, and has dropped older ones at times.
- */
+/** Creates a ring that has received 300 entries from `from` on, and has dropped older ones at times. */
 function filled(from: number): QueueTail {
   const tail = new QueueTail()
   tail.clear(from)

@@ -157,10 +157,7 @@ export class QueueWrites {
     this.#unsynced.add(queue)
   }
 
-  /**
-   * Makes the queue write again what its files may have lost. Until then, readers find these
-   * entries in memory.
-   */
+  /** Makes the queue write again what its files may have lost. Until then, readers find these entries in memory. */
   rewriteUnsynced(queue: ConsumeQueue): void {
     if (queue.isDeleted) return
     this.#dirty.add(queue)
@@ -204,10 +201,7 @@ export class QueueWrites {
     this.#newQueues = queues.concat(this.#newQueues)
   }
 
-  /**
-   * Frees the memory of queues that have received nothing since the last call and whose entries are
-   * all durable.
-   */
+  /** Frees the memory of queues that have received nothing since the last call and whose entries are all durable. */
   async releaseIdle(slices: WorkSlices): Promise<void> {
     for (const queue of this.#queuesWithCachedEntries) {
       if (!queue.isUsed && queue.release()) this.#queuesWithCachedEntries.delete(queue)

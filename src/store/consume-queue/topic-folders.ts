@@ -33,10 +33,7 @@ export class TopicFolders {
   readonly #topicsWithCaseSuffix = new Set<string>()
   /** Topics, in lower case, whose folder was created on Windows and has `!` in place of `|`. */
   readonly #withoutPipes = new Set<string>()
-  /**
-   * On a disk that ignores case: the topic of each folder without a suffix, by its name in lower
-   * case.
-   */
+  /** On a disk that ignores case: the topic of each folder without a suffix, by its name in lower case. */
   readonly #owners = new Map<string, string>()
   /** The topic of each shortened folder. Undefined until `recognize` is called for that topic. */
   readonly #shortened = new Map<string, string | undefined>()

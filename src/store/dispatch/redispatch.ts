@@ -349,9 +349,7 @@ export class Redispatch {
     return this.#keys
   }
 
-  /**
-   * Name of the record's topic. Reuses the string of the previous record if it has the same topic.
-   */
+  /** Name of the record's topic. Reuses the string of the previous record if it has the same topic. */
   #topicOf(record: RecordScan): string {
     if (!hasBytes(record.buffer, record.topicAt, record.topicEnd, this.#topic)) {
       this.#topicName = record.topic

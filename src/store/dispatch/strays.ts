@@ -17,9 +17,7 @@ interface PlaceholderEntry extends QueueEntry {
   readonly queue: ConsumeQueue
 }
 
-/**
- * Offsets of a queue without a record in the log, and the log offsets of the records around them.
- */
+/** Offsets of a queue without a record in the log, and the log offsets of the records around them. */
 interface MissingOffsets {
   readonly queue: ConsumeQueue
   readonly first: number

@@ -31,10 +31,7 @@ export class FileFolders {
   readonly #isFull: (dir: string) => boolean
   readonly #dirs = new Map<number, string>()
 
-  /**
-   * @param dirs no files are created in the `readOnly` folders, but expired files are deleted there
-   *   too
-   */
+  /** @param dirs no files are created in the `readOnly` folders, but expired files are deleted there too */
   constructor(
     dirs: { readonly writable: readonly string[]; readonly readOnly: readonly string[] },
     isFull: (dir: string) => boolean,
@@ -68,18 +65,12 @@ export class FileFolders {
     return names.sort()
   }
 
-  /**
-   * Folder of the file that begins at `start`. For an unknown file, the folder in which it would be
-   * created.
-   */
+  /** Folder of the file that begins at `start`. For an unknown file, the folder in which it would be created. */
   dirOf(start: number, fileBytes: number): string {
     return this.#dirs.get(start) ?? this.#choose(start / fileBytes)
   }
 
-  /**
-   * Chooses the folder of a new file. If an earlier attempt to create the file failed, its folder
-   * is kept.
-   */
+  /** Chooses the folder of a new file. If an earlier attempt to create the file failed, its folder is kept. */
   add(start: number, fileBytes: number): string {
     const dir = this.dirOf(start, fileBytes)
     this.#dirs.set(start, dir)

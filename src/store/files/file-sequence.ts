@@ -44,10 +44,7 @@ export class FileSequence {
   #fileBytes: number
   /** Start offsets, ascending, without gaps. */
   #starts: number[] = []
-  /**
-   * The most recently used file, which is usually used next. Caching its path avoids building the
-   * string again.
-   */
+  /** The most recently used file, which is usually used next. Caching its path avoids building the string again. */
   #usedStart = -1
   #usedPath = ''
   /** Whether files were created or deleted since `syncNames`. */
@@ -55,10 +52,7 @@ export class FileSequence {
   /** Whether syncing the folder has failed: later syncs would not make these names durable. */
   #hasFailedDirSync = false
 
-  /**
-   * @param parts `entryBytes`: existing files of another size are accepted if they hold whole
-   *   entries
-   */
+  /** @param parts `entryBytes`: existing files of another size are accepted if they hold whole entries */
   constructor(parts: {
     disk: LossReportingDisk
     handles: HandlePool
@@ -203,10 +197,7 @@ export class FileSequence {
     return this.#handles.use(this.#usedPath, use)
   }
 
-  /**
-   * Creates the file that begins at `start`: after the last one, or at any multiple of the file
-   * size when empty.
-   */
+  /** Creates the file that begins at `start`: after the last one, or at any multiple of the file size when empty. */
   create(start: number): File {
     const dir = this.#folders?.add(start, this.#fileBytes) ?? this.dir
     if (this.isEmpty) this.#disk.mkdirSync(dir)
@@ -286,10 +277,7 @@ export class FileSequence {
     )
   }
 
-  /**
-   * Deletes the first file durably, so that a power loss cannot restore it while a later file is
-   * gone.
-   */
+  /** Deletes the first file durably, so that a power loss cannot restore it while a later file is gone. */
   async deleteFirst(): Promise<void> {
     const start = this.#starts.shift()
     if (start === undefined) return
@@ -343,10 +331,7 @@ export class FileSequence {
     return deleted
   }
 
-  /**
-   * Whether the data that reads return between two offsets is on the device; see
-   * `Disk.isOnDeviceSync`.
-   */
+  /** Whether the data that reads return between two offsets is on the device; see `Disk.isOnDeviceSync`. */
   isOnDevice(from: number, end: number): boolean {
     return this.#starts.every((start) => {
       const [first, last] = [Math.max(from - start, 0), Math.min(end - start, this.fileBytes)]

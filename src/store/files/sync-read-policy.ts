@@ -23,10 +23,7 @@ export class SyncReadPolicy {
   /** The disk's count of device reads after the last slow read. */
   #deviceReads: number | undefined = 0
 
-  /**
-   * @param distanceMax distance in bytes from the end of the log within which data is assumed to be
-   *   in memory
-   */
+  /** @param distanceMax distance in bytes from the end of the log within which data is assumed to be in memory */
   constructor(clock: Pick<Clock, 'monoMs'>, disk: Pick<Disk, 'deviceReads'>, distanceMax: () => number) {
     this.#clock = clock
     this.#disk = disk

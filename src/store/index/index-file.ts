@@ -56,10 +56,7 @@ const SUM_PAGES = 128
  */
 export class IndexFile {
   readonly path: string
-  /**
-   * Whether a datasync has failed. On ext4 the file may never save new data again, and must be
-   * deleted.
-   */
+  /** Whether a datasync has failed. On ext4 the file may never save new data again, and must be deleted. */
   hasFailedSync = false
   beginMs = 0
   endMs = 0
@@ -396,10 +393,7 @@ export class IndexFile {
     return before
   }
 
-  /**
-   * Number of the newest entry in a slot. Only files that take new entries keep their slots in
-   * memory.
-   */
+  /** Number of the newest entry in a slot. Only files that take new entries keep their slots in memory. */
   async #newestOf(slot: number): Promise<number> {
     const known = this.#pages[Math.floor(slot / PAGE_SLOTS)]
     if (known) return int32At(known, (slot % PAGE_SLOTS) * SLOT_BYTES)

@@ -37,10 +37,7 @@ export function topicTagHash(topicHash: number): number {
   return (Math.imul(topicHash, 31 * 31) + LETTER_T * 31 + NUMBER_SIGN) | 0
 }
 
-/**
- * Returns the hash stored in an index file. It is never negative, like that of
- * IndexFile.indexKeyHashMethod.
- */
+/** Returns the hash stored in an index file. It is never negative, like that of IndexFile.indexKeyHashMethod. */
 export function indexHash(javaHash: number): number {
   const positive = Math.abs(javaHash)
   return positive > 0x7fffffff ? 0 : positive

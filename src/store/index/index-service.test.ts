@@ -571,10 +571,7 @@ async function checkCutAgain(disk: FaultyDisk, position: IndexPosition, outcome:
   for (let at = 1; at <= 15; at++) assert.deepEqual(await offsets(again, `id${at}`), [at], outcome)
 }
 
-/**
- * Opens at a position of 15 messages, checks them, replaces the dropped ones with others, and
- * checks all.
- */
+/** Opens at a position of 15 messages, checks them, replaces the dropped ones with others, and checks all. */
 async function checkRewound(disk: FaultyDisk, position: IndexPosition, outcome: string): Promise<void> {
   const { index } = bench(disk)
   index.open(position, true)

@@ -5,8 +5,7 @@ import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import type { IndexFile } from './index-file.ts'
 import { IndexFolder, type IndexFolderParts } from './index-folder.ts'
-import type { IndexKeys } from './index-keys.ts'
-import { indexHash, topicKeyHash, topicTagHash } from './index-keys.ts'
+import { type IndexKeys, indexHash, topicKeyHash, topicTagHash } from './index-keys.ts'
 import { packIndexFile } from './index-packing.ts'
 import { ENTRY_BYTES, type IndexHit, type IndexPeriod } from './index-search.ts'
 
@@ -195,9 +194,7 @@ export class IndexService {
     return this.#files.findLast((file) => file.isFull && !file.isDirty)?.endMs ?? 0
   }
 
-  /**
-   * State up to which the index is durable. May be saved once the log is durable up to there too.
-   */
+  /** State up to which the index is durable. May be saved once the log is durable up to there too. */
   get position(): IndexPosition {
     return this.#position
   }
@@ -362,10 +359,7 @@ export class IndexService {
     return true
   }
 
-  /**
-   * Deletes all files, open or not: everything will be indexed again, or the log they belong to is
-   * gone.
-   */
+  /** Deletes all files, open or not: everything will be indexed again, or the log they belong to is gone. */
   clear(): void {
     this.close()
     for (const name of this.#folder.names()) this.#folder.delete(name)

@@ -17,16 +17,10 @@ export interface DamagedRecord extends TopicQueue, RecordPlace {
   readonly reason: string
 }
 
-/**
- * Maximum number of damaged records that are remembered. Further ones are neither counted nor
- * logged.
- */
+/** Maximum number of damaged records that are remembered. Further ones are neither counted nor logged. */
 const KNOWN_MAX = 100_000
 
-/**
- * Maximum number of log lines about single records: more of them add nothing when a disk has lost
- * very many.
- */
+/** Maximum number of log lines about single records: more of them add nothing when a disk has lost very many. */
 const LOG_LINES_MAX = 1000
 
 /**
@@ -40,10 +34,7 @@ export class DamagedRecords {
   reason = ''
   /** The damaged record that was reported last. */
   newest: DamagedRecord | undefined
-  /**
-   * Parts of the log already known to be damaged. Records in them are skipped without a log line.
-   * Set by the store.
-   */
+  /** Parts of the log already known to be damaged. Records in them are skipped without a log line. Set by the store. */
   settled: readonly { readonly from: number; readonly end: number }[] = []
   readonly #log: Logger
   readonly #scan = new RecordScan()

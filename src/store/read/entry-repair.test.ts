@@ -19,10 +19,7 @@ function opened(disk: FaultyDisk, settings: Partial<StoreSettings> = ONE_FILE): 
   return test
 }
 
-/**
- * Creates a store with a queue of messages between others, stopped cleanly, and returns the offsets
- * of its records.
- */
+/** Creates a store with a queue of messages between others, stopped cleanly, and returns the offsets of its records. */
 async function stopped(settings?: Partial<StoreSettings>): Promise<{ disk: FaultyDisk; places: number[] }> {
   const disk = new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) })
   const test = opened(disk, settings)

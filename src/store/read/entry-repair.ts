@@ -14,10 +14,7 @@ import { RangeSet } from '../files/range-set.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 import type { RecordLookup } from './record-lookup.ts'
 
-/**
- * Maximum number of reads of an entry that seems intact, but differs at each read because of a
- * failing disk.
- */
+/** Maximum number of reads of an entry that seems intact, but differs at each read because of a failing disk. */
 const READS_MAX = 10
 
 /** Number of records checked before other work can run, and length of that pause. */
@@ -38,10 +35,7 @@ export interface EntryRepairParts {
   readonly redispatch: Redispatch
   readonly damaged: DamagedRecords
   readonly confirmedEnd: () => number
-  /**
-   * End of the log when the topic was last deleted, or 0: records before it do not belong to the
-   * current topic.
-   */
+  /** End of the log when the topic was last deleted, or 0: records before it do not belong to the current topic. */
   readonly deletedEnd: (topic: string) => number
 }
 

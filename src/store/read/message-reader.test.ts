@@ -7,10 +7,7 @@ import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/te
 
 const QUEUE_FILE = '/store/consumequeue/T/0/00000000000000000000'
 
-/**
- * Creates a stopped store with six messages in a queue, and returns the sizes in their queue
- * entries.
- */
+/** Creates a stopped store with six messages in a queue, and returns the sizes in their queue entries. */
 async function stopped(): Promise<{ disk: FaultyDisk; sizes: number[] }> {
   const clock = new VirtualClock(TEST_START_MS)
   const disk = new FaultyDisk({ clock })

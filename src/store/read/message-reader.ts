@@ -16,9 +16,7 @@ import type { ReadRequest, ReadStatus, RecordBlock } from './read-request.ts'
 import { isOutOfTime, ReadSelection } from './read-selection.ts'
 import type { SealedRecords } from './sealed-records.ts'
 
-/**
- * Minimum number of entries scanned in one read: max(16,000 bytes, 20 x count) of the ConsumeQueue.
- */
+/** Minimum number of entries scanned in one read: max(16,000 bytes, 20 x count) of the ConsumeQueue. */
 const SCAN_ENTRIES_MIN = 800
 
 /** A read from segments ends when its filter has rejected this many bytes. */
@@ -72,10 +70,7 @@ export class MessageReader {
     return this.#selection.count
   }
 
-  /**
-   * Whether the last read ended so far from the end of the log that its messages are hardly in
-   * memory any more.
-   */
+  /** Whether the last read ended so far from the end of the log that its messages are hardly in memory any more. */
   get isFarBehind(): boolean {
     return this.distanceBytes > this.#limits.hotDistanceBytes
   }

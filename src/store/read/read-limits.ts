@@ -1,7 +1,4 @@
-/**
- * Limits of one read (MessageStoreConfig maxTransfer... and similar;
- * docs/protocol/requests.md#pull-limits).
- */
+/** Limits of one read (MessageStoreConfig maxTransfer... and similar; docs/protocol/requests.md#pull-limits). */
 export interface ReadLimits {
   readonly hotCountMax: number
   readonly hotBytesMax: number

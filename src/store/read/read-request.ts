@@ -35,9 +35,7 @@ export interface ReadBudget {
 export interface ReadRequest {
   readonly queueOffset: number
   readonly countMax: number
-  /**
-   * Maximum total size of the messages. The first message is always returned.
-   */
+  /** Maximum total size of the messages. The first message is always returned. */
   readonly bytesMax: number
   readonly filter: MessageFilter | undefined
   readonly budget?: ReadBudget

@@ -28,9 +28,7 @@ export class ReadSelection {
     this.load = undefined
   }
 
-  /**
-   * Sets the limits that apply from the second message on. Settings may change between two reads.
-   */
+  /** Sets the limits that apply from the second message on. Settings may change between two reads. */
   setLimits({ bytesMax, countMax }: ReadRequest): void {
     const limits = this.#limits
     this.hotFrom = this.#logEnd() - limits.hotDistanceBytes

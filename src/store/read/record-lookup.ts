@@ -128,10 +128,7 @@ export class RecordLookup {
       : this.#reader.inTail(physicalOffset, bytes)
   }
 
-  /**
-   * Whether the entry at this offset points to its record, or to a part of the log known to be
-   * lost.
-   */
+  /** Whether the entry at this offset points to its record, or to a part of the log known to be lost. */
   pointsToRecord(queue: ConsumeQueue, queueOffset: number): boolean {
     const entry = queue.logEntry(queueOffset)
     const isLost = entry !== undefined && entry.bytes > 0 && this.#holes.isLost(entry.physicalOffset)

@@ -27,10 +27,7 @@ const CHECKPOINT_INTERVAL_MS = 10_000
 /** A checkpoint is due early after this many new log bytes, because recovery after a kill must scan them. */
 const CHECKPOINT_BYTES = 128 * 1024 * 1024
 
-/**
- * Maximum share of time for checkpoints. With very many queues they take long, and the disk has
- * other work.
- */
+/** Maximum share of time for checkpoints. With very many queues they take long, and the disk has other work. */
 const CHECKPOINT_TIME_FRACTION = 1 / 4
 
 /**
@@ -389,10 +386,7 @@ export class CheckpointWriter {
     }
   }
 
-  /**
-   * Saves the list of queues after their folders are durable. Otherwise a start could treat queues
-   * as lost.
-   */
+  /** Saves the list of queues after their folders are durable. Otherwise a start could treat queues as lost. */
   async #saveQueues(): Promise<void> {
     this.#throwIfAbandoned()
     // At a stop, write everything first. Even if the syncs fail, the next process then finds complete files.

@@ -41,10 +41,7 @@ function openToDie(disk: FaultyDisk, run: ScenarioRun): void {
   assert(disk.hasCrashed)
 }
 
-/**
- * Interrupts the start at each of its crash points, with several outcomes, and examines the next
- * start.
- */
+/** Interrupts the start at each of its crash points, with several outcomes, and examines the next start. */
 async function reportOf(damaged: DamagedDisk): Promise<{ count: number; failures: string[] }> {
   const { image, run, scene, name } = damaged
   const whole = imageOf(image, 'kill')

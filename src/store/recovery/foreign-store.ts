@@ -5,10 +5,7 @@ import { filesIn, hasFiles } from '../files/file-folders.ts'
 import { QUEUES_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 
-/**
- * First bytes of a DLedger log, where other logs have the size of a record (DLedgerEntryCoder,
- * `CURRENT_MAGIC`).
- */
+/** First bytes of a DLedger log, where other logs have the size of a record (DLedgerEntryCoder, `CURRENT_MAGIC`). */
 const LEDGER_MAGIC = 1
 
 /** RocksDB folders that RocketMQ may use for queues, topics or offsets, each with a check for the usual plain files. */

@@ -14,10 +14,7 @@ const INTERVAL_MS = 2000
 const RECORDS_PER_SLICE = 2000
 const PAUSE_MS = 5
 
-/**
- * Adds missing messages to an index that was stopped by a disk error. Works in the background, in
- * small steps.
- */
+/** Adds missing messages to an index that was stopped by a disk error. Works in the background, in small steps. */
 export class IndexCatchUp {
   readonly #index: IndexService
   readonly #damage: LogDamage

@@ -12,10 +12,7 @@ import { saveLogFolders } from './log-folders.ts'
 import { findLostLog, type LostLog, lostLogError } from './lost-log.ts'
 import { fitsLog, type Positions } from './recovery-positions.ts'
 
-/**
- * Ensures that a store is opened only with its complete log, unless an operator has accepted the
- * rest as lost.
- */
+/** Ensures that a store is opened only with its complete log, unless an operator has accepted the rest as lost. */
 export class LogGuard {
   readonly #host: Host
   readonly #lossTolerantDisk: Disk

@@ -9,10 +9,7 @@ import { logEndOf, segmentNamesIn } from '../segments/segment-files.ts'
 import { allLogDirs, type StoreDirs } from '../store-settings.ts'
 import { LOG_FOLDERS_FILE, type SavedLogFolder } from './log-folders.ts'
 
-/**
- * Position of the last message's offset in the header of an index file
- * (docs/protocol/storage.md#key-index).
- */
+/** Position of the last message's offset in the header of an index file (docs/protocol/storage.md#key-index). */
 const INDEX_END_AT = 24
 
 /** Describes a log that is missing. */
@@ -30,10 +27,7 @@ interface KnownLog {
   readonly rootDir: string
   readonly logDirs: readonly string[]
   readonly noted: readonly SavedLogFolder[]
-  /**
-   * End of the log according to the store's saved positions; undefined if only RocketMQ has used
-   * the store.
-   */
+  /** End of the log according to the store's saved positions; undefined if only RocketMQ has used the store. */
   readonly savedEnd: number | undefined
 }
 
@@ -137,10 +131,7 @@ function endOfLog(disk: Disk, dir: string): number {
   return last === undefined ? 0 : Number(last) + Math.max(disk.statSync(`${dir}/${last}`)?.sizeBytes ?? 0, 1)
 }
 
-/**
- * Returns the number of queues with entries, and the end offset of the last record to which they
- * point.
- */
+/** Returns the number of queues with entries, and the end offset of the last record to which they point. */
 function queuesIn(disk: Disk, root: string): { count: number; end: number } {
   let [count, end] = [0, 0]
   for (const topic of disk.listSync(root)) {

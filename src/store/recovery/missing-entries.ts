@@ -12,10 +12,7 @@ import { CQ_ENTRY_BYTES, fillerEntries, type QueueEntry } from '../consume-queue
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 
-/**
- * Maximum number of log bytes read at once to restore entries of a queue: all clients wait in the
- * meantime.
- */
+/** Maximum number of log bytes read at once to restore entries of a queue: all clients wait in the meantime. */
 const RELOAD_BYTES_MAX = 1024 * 1024 * 1024
 
 interface Parts {

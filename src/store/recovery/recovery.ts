@@ -37,10 +37,7 @@ export interface RecoveryReport {
   readonly cut: CutReport | undefined
   /** Number of damaged parts of the log that were skipped. The messages after them are kept. */
   readonly gapCount: number
-  /**
-   * Maximum number of lost messages: in the damaged parts, in the part that was cut off, and in a
-   * missing end.
-   */
+  /** Maximum number of lost messages: in the damaged parts, in the part that was cut off, and in a missing end. */
   readonly lostCountMax: number
   /** Whether queues lacked entries, so that all were rebuilt from the whole log. */
   readonly wereQueuesRebuilt: boolean
@@ -72,16 +69,10 @@ export interface RecoveryParts {
   readonly wasSynced: boolean
   /** Whether a power loss may have torn the last writes. */
   readonly mayBeTorn: boolean
-  /**
-   * Reports a failed datasync of the last process: the device may lack data that the files seem to
-   * have.
-   */
+  /** Reports a failed datasync of the last process: the device may lack data that the files seem to have. */
   readonly mark: SyncFailureMark
   readonly copy: UnsavedCopy
-  /**
-   * Forces a rebuild of the queues from the whole log, which also keeps whole records after a torn
-   * one.
-   */
+  /** Forces a rebuild of the queues from the whole log, which also keeps whole records after a torn one. */
   readonly isRebuild: boolean
   /** Log offset at which recovery must truncate the log, if any. */
   readonly endsAt: number | undefined
@@ -95,10 +86,7 @@ export interface RecoveryParts {
   readonly settle: (places: readonly DamagedPlace[]) => void
   /** Folder for copies of data that is cut off. */
   readonly cutDir: string
-  /**
-   * Sets the end of the log up to which queues may point during recovery, and the last record
-   * before it.
-   */
+  /** Sets the end of the log up to which queues may point during recovery, and the last record before it. */
   readonly confirm: (end: number, last: { storeMs: number; recordAt: number }) => void
   /** Whether queues have lost their files. */
   readonly areQueuesMissing: boolean

@@ -18,9 +18,7 @@ export function startGapRule(
     readonly arePositionsOld: boolean
     /** The log was durable up to here, even if the positions are older. */
     readonly knownEnd?: number
-    /**
-     * Whether a power loss may have torn records, so that whole ones after them are dropped too.
-     */
+    /** Whether a power loss may have torn records, so that whole ones after them are dropped too. */
     readonly mayBeTorn: boolean
   },
   from: number,

@@ -50,9 +50,7 @@ const FREE_SPACE_BY_STEP = { timer: { files: 2, part: 1 / 3 }, routing: { files:
 
 export type DueStep = keyof typeof FREE_SPACE_BY_STEP
 
-/**
- * Checks every second whether the store's disks have free space, and reserves some for metadata.
- */
+/** Checks every second whether the store's disks have free space, and reserves some for metadata. */
 export class DiskWatch {
   readonly journalReserve: ReserveFile
   readonly #host: Host

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { SavedClockState } from './saved-clock-state.ts'
 import { FileAges } from './file-ages.ts'
+import type { SavedClockState } from './saved-clock-state.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -109,9 +109,7 @@ describe('FileAges', () => {
   })
 })
 
-/**
- * A log on a machine that is never switched off, with the times of its files and their real ages.
- */
+/** A log on a machine that is never switched off, with the times of its files and their real ages. */
 class AgesRun {
   #monoMs = 1000
   #aheadMs = NOW_MS

@@ -3,9 +3,9 @@ import type { GroupClock } from '../../base/group-clock.ts'
 import type { Host } from '../../base/host.ts'
 import type { StoreClock } from '../append/store-clock.ts'
 import type { StoreSettings } from '../store-settings.ts'
-import { AGES_FILE, type SavedClockState, type SavedStoreTimeState } from './saved-clock-state.ts'
 import { CREDIBLE_DOWNTIME_FRACTION, FileAges, type WrittenFile } from './file-ages.ts'
 import { reservedMsOf } from './retention-plan.ts'
+import { AGES_FILE, type SavedClockState, type SavedStoreTimeState } from './saved-clock-state.ts'
 import { TimeGaps } from './time-gaps.ts'
 
 /** The clocks and settings of a store that are needed to compute the age of its data. */

@@ -9,7 +9,6 @@ import { SEGMENTS } from '../segments/segment-files.ts'
 import { spaceOf } from '../segments/segment-space.ts'
 import { DeadTraces } from './dead-traces.ts'
 import { FileSorter, type SortedStore } from './file-sorter.ts'
-import type { RetentionRules } from './retention-rules.ts'
 import {
   bytesBelow,
   type DiskPressure,
@@ -21,6 +20,7 @@ import {
 } from './reclaim-plan.ts'
 import { type ReclaimContext, ReclaimStep } from './reclaim-step.ts'
 import { logSpaceOf, usedRatioOf } from './retention-plan.ts'
+import type { RetentionRules } from './retention-rules.ts'
 import { surveySegments } from './segment-survey.ts'
 import { smallSegmentsOf } from './small-segments.ts'
 import { TierSpace } from './tier-space.ts'

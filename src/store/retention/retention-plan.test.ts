@@ -18,9 +18,7 @@ const settings: RetentionSettings = {
   warningRatio: 0.9,
 }
 
-/**
- * Returns files last written this many hours ago, oldest first. The marked ones are still needed.
- */
+/** Returns files last written this many hours ago, oldest first. The marked ones are still needed. */
 function files(
   hoursAgo: readonly number[],
   needed: readonly number[] = [],

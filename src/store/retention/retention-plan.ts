@@ -5,9 +5,7 @@ import { type RetentionSettings, type StoreSettings, writableLogDirs } from '../
 /** Maximum number of log files deleted in one retention pass. */
 const FILES_PER_PASS = 10
 
-/**
- * How far the used share of the disk must fall below its limit before messages are accepted again.
- */
+/** How far the used share of the disk must fall below its limit before messages are accepted again. */
 const RATIO_HYSTERESIS = 0.01
 
 /** With fewer free bytes, the disk counts as full. */

@@ -7,10 +7,7 @@ import { silentLog, TEST_START_MS, TestStore, testHost, testSettings } from '../
 
 const HOUR_MS = 3_600_000
 
-/**
- * Creates a store with this many messages in queues T/0 and T/1, all in files, with saved
- * positions.
- */
+/** Creates a store with this many messages in queues T/0 and T/1, all in files, with saved positions. */
 async function filled(count: number, disk?: FaultyDisk, bootId?: string): Promise<TestStore> {
   const clock = new VirtualClock(TEST_START_MS)
   const host = { ...testHost(disk ?? new MemoryDisk({ clock }), clock), bootId }

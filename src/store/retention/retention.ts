@@ -6,7 +6,6 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { StoreOwner } from '../store-owner.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import { planEarlySort } from './early-sort-plan.ts'
-import type { RetentionRules } from './retention-rules.ts'
 import { LogAges, type TimedStore } from './log-ages.ts'
 import { QueuePacker } from './queue-packer.ts'
 import { bytesBelow } from './reclaim-plan.ts'
@@ -20,6 +19,7 @@ import {
   reservedMsOf,
   usedRatioOf,
 } from './retention-plan.ts'
+import type { RetentionRules } from './retention-rules.ts'
 import { type SortedFile, sortedFilesOf } from './sorted-files.ts'
 
 const INTERVAL_MS = 10_000

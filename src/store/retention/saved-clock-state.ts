@@ -1,10 +1,7 @@
 import { StateFile } from '../../base/store-file.ts'
 import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 
-/**
- * State of the clock that the next start needs to compute the ages of log files. Saved in
- * `<store>/ternmq/clock`.
- */
+/** State of the clock that the next start needs to compute the ages of log files. Saved in `<store>/ternmq/clock`. */
 export interface SavedClockState {
   /** See `Host.bootId`. */
   readonly bootId: string | undefined

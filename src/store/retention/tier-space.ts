@@ -1,9 +1,9 @@
 import type { Host } from '../../base/host.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { SortedStore } from './file-sorter.ts'
-import type { RetentionRules, RetentionSnapshot } from './retention-rules.ts'
 import type { DiskPressure } from './reclaim-plan.ts'
 import { logSpaceOf, reservedMsOf } from './retention-plan.ts'
+import type { RetentionRules, RetentionSnapshot } from './retention-rules.ts'
 
 /** Limits for the unsorted log (age, bytes, fraction of the disk), because a replacement broker must restore it all. */
 const UNSORTED_LOG_MS_MAX = 3_600_000

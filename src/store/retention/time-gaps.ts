@@ -1,5 +1,5 @@
-import type { SavedStoreTimeState, TimeGap } from './saved-clock-state.ts'
 import { CLOCK_CHANGE_MS_MIN, CREDIBLE_DOWNTIME_FRACTION, CREDIBLE_IDLE_MS_MAX } from './file-ages.ts'
+import type { SavedStoreTimeState, TimeGap } from './saved-clock-state.ts'
 
 const GAPS_MAX = 64
 

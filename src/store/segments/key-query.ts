@@ -1,7 +1,7 @@
 import { isBusy, MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { withTimeout } from '../../base/with-timeout.ts'
 import { mapConcurrently } from '../../base/map-concurrently.ts'
+import { withTimeout } from '../../base/with-timeout.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { indexHash, topicKeyHash, topicTagHash } from '../index/index-keys.ts'

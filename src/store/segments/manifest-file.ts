@@ -3,8 +3,8 @@ import type { Disk } from '../../base/host.ts'
 import { replaceWithoutBackupSync } from '../../base/lone-file.ts'
 import { readOrEmptyIfDamaged } from '../../base/twin.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
-import type { Manifest } from './manifest.ts'
 import { decodeJsonFrame, encodeJsonFrame } from './json-frame.ts'
+import type { Manifest } from './manifest.ts'
 import { MANIFEST_FOLDER } from './segment-files.ts'
 
 const FILE_BYTES_MIN = 4096

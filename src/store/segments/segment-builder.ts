@@ -5,8 +5,8 @@ import { latestMsOf, NEVER_MS } from '../../protocol/batch/latest-time.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { writeFully } from './file-writes.ts'
-import type { QueueRange, WrittenRun } from './run.ts'
 import { encodeJsonFrame } from './json-frame.ts'
+import type { QueueRange, WrittenRun } from './run.ts'
 import { directoryOf, type SegmentDirectory } from './segment-directory.ts'
 import {
   BLOCKS_MAX,

@@ -6,8 +6,8 @@ import { offsetName } from '../files/file-sequence.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
 import { type StoreDirs, writableLogDirs } from '../store-settings.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
-import type { ManifestEntry } from './manifest.ts'
 import { decodeJsonFrame, frameBytes, isIntactFrame } from './json-frame.ts'
+import type { ManifestEntry } from './manifest.ts'
 import type { SegmentDirectory } from './segment-directory.ts'
 import {
   directoryCopyPath,

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { withTimeout } from '../../base/with-timeout.ts'
 import { NotLoadedError } from '../../base/not-loaded.ts'
+import { withTimeout } from '../../base/with-timeout.ts'
 import { DAMAGED, keyOf, type Piece, PieceCache, READ_ATTEMPTS } from './piece-cache.ts'
 import { type ObjectReader, RemotePieces } from './remote-pieces.ts'
 import type { Segment } from './run.ts'

@@ -12,10 +12,7 @@ export interface ArchiveEntry {
 const BLOCK_BYTES = 512
 const PAGE_BYTES = 4096
 
-/**
- * Reads a tar.gz archive with one top-level folder (POSIX ustar, with names of up to 100 bytes, as
- * in a store).
- */
+/** Reads a tar.gz archive with one top-level folder (POSIX ustar, with names of up to 100 bytes, as in a store). */
 export function readArchive(gzipped: Buffer): ArchiveEntry[] {
   const tar = gunzipSync(gzipped)
   const entries: ArchiveEntry[] = []

@@ -71,10 +71,7 @@ async function damaged(
   return { name, scene: plain, run, image: imageOf(image, 'kept'), outcome: 'kill' }
 }
 
-/**
- * Flips a bit in a record with later files after it. Removes the positions, so that the record is
- * checked.
- */
+/** Flips a bit in a record with later files after it. Removes the positions, so that the record is checked. */
 async function corrupted(ops: readonly DiskOp[]): Promise<DamagedDisk> {
   const { name, run, image, ...rest } = await damaged('a damaged record', midst(ops), removePositions)
   const fileBytes = run.settings.commitLogFileBytes

@@ -17,29 +17,17 @@ export interface Sent {
   physicalOffset: number
   /** Monotonic time of the result. */
   answeredMs: number
-  /**
-   * Whether its topic was deleted afterwards, and that call has returned; undefined if the call was
-   * under way.
-   */
+  /** Whether its topic was deleted afterwards, and that call has returned; undefined if the call was under way. */
   isDeleted: boolean | undefined
 }
 
 /** Which messages a power loss may remove, in addition to those without a reported result. */
 export interface Allowance {
-  /**
-   * Acknowledged messages may be missing at the end of the log if they were answered at this time
-   * or later.
-   */
+  /** Acknowledged messages may be missing at the end of the log if they were answered at this time or later. */
   readonly lossFromMs: number
-  /**
-   * Whether all acknowledged messages must exist: the process was killed, or the mode is
-   * SYNC_FLUSH.
-   */
+  /** Whether all acknowledged messages must exist: the process was killed, or the mode is SYNC_FLUSH. */
   readonly isAll: boolean
-  /**
-   * Whether messages with the result 'flushTimeout', and those that did not wait for the disk, must
-   * exist too.
-   */
+  /** Whether messages with the result 'flushTimeout', and those that did not wait for the disk, must exist too. */
   readonly isUnconfirmedToo: boolean
   /** Offset of a damaged record of the log, the only one that may be missing. */
   readonly damagedAt?: number | undefined
@@ -50,10 +38,7 @@ interface Place {
   readonly physicalOffset: number
 }
 
-/**
- * Records everything done to a store, over several restarts, to compare it with the store's
- * content.
- */
+/** Records everything done to a store, over several restarts, to compare it with the store's content. */
 export class History {
   readonly sent = new Map<string, Sent>()
   /** Whether a deletion of expired files has begun. */

@@ -104,10 +104,7 @@ export class ScenarioRun {
     yield () => this.#turn(6, 300)
   }
 
-  /**
-   * Runs some time with a fault that occurs once, then some time without, in which the store must
-   * recover.
-   */
+  /** Runs some time with a fault that occurs once, then some time without, in which the store must recover. */
   *#withFault(errno: string, when: FaultFilter): Generator<Step> {
     let count = 0
     yield () => {

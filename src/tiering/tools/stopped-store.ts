@@ -22,8 +22,8 @@ import { manifestIn, OfflineSegments } from '../../store/segments/offline-segmen
 import type { Run } from '../../store/segments/run.ts'
 import { highestLogEndOf, segmentDirs } from '../../store/segments/segment-files.ts'
 import { allLogDirs, type StoreSettings } from '../../store/store-settings.ts'
-import { SEEN_MANIFEST_KEY } from '../history-adopter.ts'
 import type { HistoryEntry, LoadedManifest } from '../format/tier-manifest.ts'
+import { SEEN_MANIFEST_KEY } from '../history-adopter.ts'
 import { evaluateClaim } from '../owner/verdict.ts'
 import { isRemoteEntry } from './snapshot-source.ts'
 

@@ -4,9 +4,9 @@ import type { LogBytes } from '../../store/commit-log/whole-records.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { LogPiece } from '../format/tier-manifest.ts'
+import { LocalTopicFilter, omitsUploadableTopic } from './local-topic-filter.ts'
 import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
-import { LocalTopicFilter, omitsUploadableTopic } from './local-topic-filter.ts'
 
 const PIECE_BYTES = 32 * 1024 * 1024
 /** Pieces below this size, which a slow log leaves in each round, are uploaded again as one when there are many. */

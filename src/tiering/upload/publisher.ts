@@ -11,6 +11,7 @@ import type { HistoryEntry, LoadedManifest, Snapshot } from '../format/tier-mani
 import { historyEntriesOf } from '../history/history-entries.ts'
 import { HistoryMaintenance } from '../history/history-maintenance.ts'
 import { FileArchive } from './file-archive.ts'
+import { prepareDeletedTopicCleanup } from './local-topic-filter.ts'
 import { LogArchive } from './log-archive.ts'
 import { ObjectWriter } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
@@ -18,7 +19,6 @@ import { SegmentUploads } from './segment-uploads.ts'
 import { SnapshotUploader } from './snapshot-uploader.ts'
 import { StandIns } from './stand-ins.ts'
 import { BucketSweeper } from './sweeper.ts'
-import { prepareDeletedTopicCleanup } from './local-topic-filter.ts'
 
 /** Size limit of one upload step. A step's files stay open, so their disk space is not freed before it ends. */
 const STEP_BYTES = 512 * 1024 * 1024

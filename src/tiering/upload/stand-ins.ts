@@ -11,8 +11,8 @@ import { isUndecided, partOf, type Run, type Segment } from '../../store/segment
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
 import type { SegmentCopy, SnapshotBase } from '../format/tier-manifest.ts'
-import type { SegmentUploads } from './segment-uploads.ts'
 import { LocalTopicFilter, omitsUploadableTopic } from './local-topic-filter.ts'
+import type { SegmentUploads } from './segment-uploads.ts'
 
 interface StandIn {
   readonly files: readonly { readonly segment: Segment; readonly copy: SegmentCopy }[]

@@ -3,10 +3,10 @@ import type { ResponseBackpressure } from '../../base/peer.ts'
 import { InputMemory } from '../memory-account.ts'
 import { PeerConnection } from '../peer-connection.ts'
 import type { PeerLink } from '../peer-link.ts'
-import { InputQueue } from './input-queue.ts'
 import { type Http2Engine, INPUT_BYTES } from './http2-engine.ts'
 import { Http2Session, STREAM_WINDOW_BYTES, STREAMS_MAX } from './http2-session.ts'
 import type { Http2Stream } from './http2-stream.ts'
+import { InputQueue } from './input-queue.ts'
 import { mayBeHttp2, refusalOfHttp1 } from './preface.ts'
 
 /** An idle session needs less than this. The connection limit bounds this much; the memory budget counts the rest. */

@@ -1,9 +1,9 @@
 import type { Connection, ConnectionEvents } from '../../base/host.ts'
 import { SMALL_BYTES } from '../buffer-pool.ts'
 import { WrappedConnection } from '../wrapped-connection.ts'
+import { FrameBoundaryTracker } from './frame-boundary-tracker.ts'
 import { CloseCode, FrameReader, frameOf, Opcode } from './frames.ts'
 import { UpgradeRequest, type WebSocketRules } from './upgrade.ts'
-import { FrameBoundaryTracker } from './frame-boundary-tracker.ts'
 
 const FIRST_BYTE_OF_GET = 0x47
 

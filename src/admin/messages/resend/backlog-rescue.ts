@@ -13,8 +13,8 @@ import { statusAt } from '../../cluster/refused-brokers.ts'
 import { spreadPartitionsOf } from '../../cluster/topic-partitions.ts'
 import { storedMessageOf } from '../../dialects/message-content.ts'
 import type { Partitioning, QueueRange } from '../../dialects/partitioning.ts'
-import { clientCount, consumeStatsOf } from '../../groups/group-progress.ts'
 import { findBlockedQueues, warnOfBlockedQueues } from '../../groups/blocked-queues.ts'
+import { clientCount, consumeStatsOf } from '../../groups/group-progress.ts'
 import { QueueReader } from '../../groups/queue-reader.ts'
 import { countText } from '../../output/rows.ts'
 import type { Row, VerbContext } from '../../verb.ts'
@@ -327,10 +327,7 @@ class BacklogMover {
     })
   }
 
-  /**
-   * Sends a pull for the group. After an offset reset, a broker ignores all commits until the
-   * group's next pull.
-   */
+  /** Sends a pull for the group. After an offset reset, a broker ignores all commits until the group's next pull. */
   async #acceptReset(): Promise<void> {
     const { queue, from } = this.#backlog
     // Check first: pulling as the group would postpone a hidden retry, which the group would then get twice.
@@ -421,10 +418,7 @@ class BacklogMover {
     this.#movedCount++
   }
 
-  /**
-   * @throws ClientError when the broker has ignored the commit, as the group would consume
-   *   everything twice
-   */
+  /** @throws ClientError when the broker has ignored the commit, as the group would consume everything twice */
   async #checkCommitted(offset: number): Promise<void> {
     const { group, topic } = this.#options
     const committed = await this.#context.cluster.client.admin.committedOffset(group, this.#backlog.queue)

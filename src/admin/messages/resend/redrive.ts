@@ -24,9 +24,7 @@ const NO_ORIGIN_TOPIC_TEXT = 'the dead letter does not contain the topic it came
 /** Selects dead letters. They must match all given fields. */
 export interface DeadLetterFilter {
   readonly group: string
-  /**
-   * Time at which the message became a dead letter: from `fromMs`, before `toMs`, in ms since 1970.
-   */
+  /** Time at which the message became a dead letter: from `fromMs`, before `toMs`, in ms since 1970. */
   readonly fromMs: number | undefined
   readonly toMs: number | undefined
   /** One of the message's keys. */

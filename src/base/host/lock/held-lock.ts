@@ -1,7 +1,7 @@
 import { errnoOf, MqError, messageOf } from '../../errors.ts'
 import type { DiskLock, LogFolder, Logger, Timer } from '../../host.ts'
-import { describeOwner, heartbeatTextOf, lockTextOf, parseLockOwner } from './lock-owner.ts'
 import type { LockEnvironment } from './lock-environment.ts'
+import { describeOwner, heartbeatTextOf, lockTextOf, parseLockOwner } from './lock-owner.ts'
 import {
   heartbeatPathOf,
   isInLog,

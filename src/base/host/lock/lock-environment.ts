@@ -1,9 +1,7 @@
 import type { Timer } from '../../host.ts'
 import type { LockOwner, OwnerInfo } from './lock-owner.ts'
 
-/**
- * Whether an owner is still running. `unseen`: not visible from here, so its files must be watched.
- */
+/** Whether an owner is still running. `unseen`: not visible from here, so its files must be watched. */
 export type OwnerState = 'running' | 'ended' | 'unseen'
 
 /**

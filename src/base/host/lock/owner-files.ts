@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path'
-import { type LockOwner, type OwnerInfo, ownerId, parseOwnerInfo } from './lock-owner.ts'
 import type { LockEnvironment } from './lock-environment.ts'
+import { type LockOwner, type OwnerInfo, ownerId, parseOwnerInfo } from './lock-owner.ts'
 
 /** Returns the directory that a lock file protects. */
 export function rootDirOf(lockPath: string): string {

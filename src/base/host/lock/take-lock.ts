@@ -2,8 +2,8 @@ import { MqError } from '../../errors.ts'
 import type { DiskLock, LogFolder } from '../../host.ts'
 import { LogLockedError } from '../../log-locked-error.ts'
 import { HeldLock, type LockRequest } from './held-lock.ts'
-import { describeOwner, type LockOwner, type OwnerInfo, parseLockOwner } from './lock-owner.ts'
 import type { LockEnvironment } from './lock-environment.ts'
+import { describeOwner, type LockOwner, type OwnerInfo, parseLockOwner } from './lock-owner.ts'
 import { heartbeatPathOf, LOG_LOCK_DIR, readOwnerInfo, rootDirOf, socketPathOf } from './owner-files.ts'
 
 /** Attempts before giving up because other processes were faster. */
@@ -207,10 +207,7 @@ class OwnerSearch {
     )
   }
 
-  /**
-   * Checks the locks of the commit log, which show immediately whether another TernMQ process uses
-   * it.
-   */
+  /** Checks the locks of the commit log, which show immediately whether another TernMQ process uses it. */
   async #checkLogLock(dir: string): Promise<void> {
     const world = this.#world
     for (const path of [`${dir}/${LOG_LOCK_DIR}/lock`, `${dir}.lock`, `${rootDirOf(dir)}/lock`]) {
@@ -222,9 +219,7 @@ class OwnerSearch {
     }
   }
 
-  /**
-   * When the store was closed. Zero for a new store, because none of the commit log can be its own.
-   */
+  /** When the store was closed. Zero for a new store, because none of the commit log can be its own. */
   #closedMs(): number {
     const rootDir = rootDirOf(this.#path)
     const isNew = ['abort', 'checkpoint'].every((name) => {

@@ -1,8 +1,6 @@
 import { errnoOf } from '../../errors.ts'
 
-/**
- * Pauses between attempts, in ms. In total less than half a second, as they block the event loop.
- */
+/** Pauses between attempts, in ms. In total less than half a second, as they block the event loop. */
 const PAUSES_MS = [5, 10, 20, 40, 80, 160]
 
 /** Windows errors for a file that another program has open. */

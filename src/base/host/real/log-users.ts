@@ -34,9 +34,7 @@ export function mappingProcess(pids: readonly number[], files: readonly string[]
   })
 }
 
-/**
- * Returns the paths in a list of mapped files (`proc_pid_maps(5)`) that may be commit log files.
- */
+/** Returns the paths in a list of mapped files (`proc_pid_maps(5)`) that may be commit log files. */
 export function mappedLogFilesIn(maps: string): string[] {
   return [...new Set(maps.match(/\/.*\/\d{20}$/gm))]
 }

@@ -70,10 +70,7 @@ function startedHistogram(): IntervalHistogram {
   return histogram
 }
 
-/**
- * Converts a reading of the histogram, in nanoseconds, and subtracts the interval of the
- * measurement.
- */
+/** Converts a reading of the histogram, in nanoseconds, and subtracts the interval of the measurement. */
 function seconds(ns: number): number {
   return Math.max(0, ns / 1e9 - RESOLUTION_MS / 1000)
 }

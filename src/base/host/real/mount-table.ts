@@ -8,10 +8,7 @@ export function mountOf(path: string): string {
   return mountIn(readProc('/proc/self/mountinfo'), full) ?? topOfDevice(full)
 }
 
-/**
- * Finds the mount point in a mount table (`proc_pid_mountinfo(5)`). Undefined if the table has none
- * for the path.
- */
+/** Finds the mount point in a mount table (`proc_pid_mountinfo(5)`). Undefined if the table has none for the path. */
 export function mountIn(table: string, path: string): string | undefined {
   let found: string | undefined
   for (const line of table.split('\n')) {

@@ -32,9 +32,7 @@ export function listenAt(path: string): (() => void) | undefined {
   }
 }
 
-/**
- * Whether the process that listens on this path is running. `unseen` if this cannot be determined.
- */
+/** Whether the process that listens on this path is running. `unseen` if this cannot be determined. */
 export function ownerStateAt(path: string): Promise<OwnerState> {
   const short = shortPath(path)
   if (!short) return Promise.resolve('unseen')

@@ -4,10 +4,7 @@ import type { Clock, LocalTime, Timer } from '../../host.ts'
 /** Maximum delay of a Node.js timer. Longer delays would fire immediately. */
 const TIMER_MS_MAX = 2_147_483_647
 
-/**
- * The clock of the machine. Timers never fire early; those of Node.js may do so by a fraction of a
- * millisecond.
- */
+/** The clock of the machine. Timers never fire early; those of Node.js may do so by a fraction of a millisecond. */
 export class RealClock implements Clock {
   #waiting: (() => void)[] = []
   #armed = false

@@ -11,8 +11,8 @@ import {
 } from '../../host.ts'
 import { PacedWork } from '../../paced-work.ts'
 import { STEPS_PER_CLOCK_READ } from '../../work-slices.ts'
-import { READ_BYTES, type SharedBufferReads } from './shared-buffer-reads.ts'
 import { RealClock } from './real-clock.ts'
+import { READ_BYTES, type SharedBufferReads } from './shared-buffer-reads.ts'
 import { endsOf, type SocketEnds } from './socket-ends.ts'
 
 /** Errors of a write after which Node.js can wait until the socket takes bytes again. */

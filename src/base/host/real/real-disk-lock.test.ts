@@ -27,10 +27,7 @@ const silent: Logger = {
   error: () => undefined,
 }
 
-/**
- * Program that takes the lock named by its argument, prints the result, and runs until its input
- * ends.
- */
+/** Program that takes the lock named by its argument, prints the result, and runs until its input ends. */
 const HOLDER = `
 import { RealDisk } from ${JSON.stringify(DISK_MODULE)}
 const silent = { debug() {}, info() {}, warn() {}, error() {} }

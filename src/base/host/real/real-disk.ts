@@ -331,10 +331,7 @@ class RealFile implements File {
   }
 }
 
-/**
- * Adds the path to errors of open files and folders. Node.js includes it only when it opens the
- * file itself.
- */
+/** Adds the path to errors of open files and folders. Node.js includes it only when it opens the file itself. */
 function withPathInError(error: unknown, path: string): unknown {
   if (errnoOf(error) !== undefined && error instanceof Error && !('path' in error)) {
     error.message += ` '${path}'`

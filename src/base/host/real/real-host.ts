@@ -28,9 +28,7 @@ export function realHost(log: Logger): Host {
   }
 }
 
-/**
- * The memory limit of the container if it is lower than the memory of the machine, as in the JVM.
- */
+/** The memory limit of the container if it is lower than the memory of the machine, as in the JVM. */
 function memoryBytes(): number {
   const limitBytes = process.constrainedMemory()
   return limitBytes ? Math.min(limitBytes, totalmem()) : totalmem()

@@ -5,8 +5,8 @@ import type { Connection } from '../../host.ts'
 import { randomBelow } from '../simulated/random-range.ts'
 import { SeededRandom } from '../simulated/seeded-random.ts'
 import { testPem } from '../test-kit/test-pem.ts'
-import { SharedBufferReads } from './shared-buffer-reads.ts'
 import { RealNet } from './real-net.ts'
+import { SharedBufferReads } from './shared-buffer-reads.ts'
 
 const credentials = { certificate: testPem('server.pem'), privateKey: testPem('server.key') }
 const net = new RealNet(

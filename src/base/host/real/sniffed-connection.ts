@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Connection, ConnectionEvents, Endpoint, TlsFacts } from '../../host.ts'
-import { SharedBufferReads } from './shared-buffer-reads.ts'
 import { RealConnection } from './real-connection.ts'
+import { SharedBufferReads } from './shared-buffer-reads.ts'
 import type { SocketEnds } from './socket-ends.ts'
 import { TLS_HANDSHAKE } from './tls-handshakes.ts'
 

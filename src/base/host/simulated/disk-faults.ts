@@ -33,10 +33,7 @@ export interface DiskOp {
   readonly to: string
   /** Bytes passed to a write, otherwise 0. */
   readonly sizeBytes: number
-  /**
-   * `file:line` of the call, in the first code outside `base/host/`. Empty unless the disk records
-   * ops.
-   */
+  /** `file:line` of the call, in the first code outside `base/host/`. Empty unless the disk records ops. */
   readonly site: string
 }
 
@@ -80,10 +77,7 @@ interface FaultEffect {
   readonly dies: boolean
 }
 
-/**
- * Applies the faults to each call of a faulty disk, counts the ops and stores whether the process
- * has crashed.
- */
+/** Applies the faults to each call of a faulty disk, counts the ops and stores whether the process has crashed. */
 export class DiskFaults {
   /** All ops so far, if `record` was set. */
   readonly ops: DiskOp[] = []
@@ -134,9 +128,7 @@ export class DiskFaults {
     return this.#finish(call, permit, effect)
   }
 
-  /**
-   * Like `perform`, for a call that can be delayed. Without a delay it takes effect immediately.
-   */
+  /** Like `perform`, for a call that can be delayed. Without a delay it takes effect immediately. */
   async performLater<Result>(call: DiskCall, effect: (sizeBytes: number) => Result): Promise<Result> {
     const permit = this.#begin(call)
     if (permit.until) {

@@ -31,10 +31,7 @@ export interface FaultyDiskOptions {
    * shortened, then fail with ENOSPC.
    */
   readonly capacityBytes?: number | undefined
-  /**
-   * Whether `ops` lists every op with its call site, which costs a stack trace each. Default:
-   * false.
-   */
+  /** Whether `ops` lists every op with its call site, which costs a stack trace each. Default: false. */
   readonly record?: boolean | undefined
   /** What a failed datasync does to the file. Default: `spoiled`. */
   readonly failedSync?: FailedSync | undefined
@@ -163,9 +160,7 @@ export class FaultyDisk implements Disk {
     for (const node of this.#unsynced.files) this.#drop(node, () => !random || randomBelow(random, 2) === 0)
   }
 
-  /**
-   * Flips the bits of `xor` in one byte, in the page cache and on the device. Not counted as an op.
-   */
+  /** Flips the bits of `xor` in one byte, in the page cache and on the device. Not counted as an op. */
   corrupt(path: string, position: number, xor: number): void {
     const node = this.#live.tree.find(path, 'open')
     if (!(node instanceof FileNode)) throw errnoError('ENOENT', 'open', path)
@@ -189,10 +184,7 @@ export class FaultyDisk implements Disk {
     return isLost
   }
 
-  /**
-   * Returns the disk for the next process after this one was killed: everything written so far is
-   * still there.
-   */
+  /** Returns the disk for the next process after this one was killed: everything written so far is still there. */
   afterProcessKill(): FaultyDisk {
     this.crash()
     return this.#nextDisk(this.#unsynced.copy(this.#live.tree.root))

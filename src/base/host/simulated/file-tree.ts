@@ -21,9 +21,7 @@ export class DirectoryNode {
 
 export type TreeNode = FileNode | DirectoryNode
 
-/**
- * A position in the tree. `directory` exists; `node` is the entry with this name, if there is one.
- */
+/** A position in the tree. `directory` exists; `node` is the entry with this name, if there is one. */
 export interface TreePosition {
   readonly directory: DirectoryNode
   readonly name: string

@@ -178,10 +178,7 @@ export class MemoryDisk implements Disk {
     return result
   }
 
-  /**
-   * For the files of this disk: frees the space of a file that has neither a name nor an open
-   * handle.
-   */
+  /** For the files of this disk: frees the space of a file that has neither a name nor an open handle. */
   forget(node: FileNode): void {
     if (node.nameCount === 0 && node.openCount === 0) this.#pagesUsed -= node.image.pageCount
   }

@@ -124,9 +124,7 @@ export class SimulatedConnection implements Connection {
     this.#close(undefined)
   }
 
-  /**
-   * Resets the connection. The first `keepBytes` bytes in transit are still delivered, immediately.
-   */
+  /** Resets the connection. The first `keepBytes` bytes in transit are still delivered, immediately. */
   reset(keepBytes: number): void {
     if (this.#isClosed) return
     this.#dropFromEnd(Math.max(0, this.#incomingBytes - keepBytes))
@@ -135,10 +133,7 @@ export class SimulatedConnection implements Connection {
     this.#close(errnoError('ECONNRESET', 'read', `${this.remote.host}:${this.remote.port}`))
   }
 
-  /**
-   * The other end is closed. This end receives the reset after one round trip, as soon as the path
-   * is open.
-   */
+  /** The other end is closed. This end receives the reset after one round trip, as soon as the path is open. */
   #break(): void {
     if (this.#isBreaking) return
     this.#isBreaking = true
@@ -150,18 +145,13 @@ export class SimulatedConnection implements Connection {
     this.#link.clock.after(2 * wayMs, report)
   }
 
-  /**
-   * The process of this end was killed: the kernel closes the connection, and no events are called.
-   */
+  /** The process of this end was killed: the kernel closes the connection, and no events are called. */
   abandon(): void {
     this.#events = undefined
     this.destroy()
   }
 
-  /**
-   * Delivers data that has arrived if the owner reads and the path is open, and sets the timer for
-   * the next data.
-   */
+  /** Delivers data that has arrived if the owner reads and the path is open, and sets the timer for the next data. */
   pump(): void {
     this.#timer?.cancel()
     this.#timer = undefined
@@ -198,9 +188,7 @@ export class SimulatedConnection implements Connection {
     this.pump()
   }
 
-  /**
-   * A half-closed connection counts as closed: sends the remaining data, then closes this side too.
-   */
+  /** A half-closed connection counts as closed: sends the remaining data, then closes this side too. */
   #peerEnded(): void {
     if (!this.#isEnded) this.#sendEnd()
     this.#close(undefined)

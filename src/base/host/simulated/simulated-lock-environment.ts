@@ -2,8 +2,8 @@ import { readFile } from '../../atomic-file.ts'
 import { errnoOf } from '../../errors.ts'
 import type { Clock, Disk, OpenMode, Timer } from '../../host.ts'
 import { highestOf } from '../../lists.ts'
-import type { LockOwner, OwnerInfo } from '../lock/lock-owner.ts'
 import type { LockEnvironment, OwnerState } from '../lock/lock-environment.ts'
+import type { LockOwner, OwnerInfo } from '../lock/lock-owner.ts'
 
 /** A process that shares a disk with others. */
 export interface SimulatedProcess {

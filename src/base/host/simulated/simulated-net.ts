@@ -115,9 +115,7 @@ export class SimulatedNetwork {
     else this.#refusing.delete(address)
   }
 
-  /**
-   * Resets all connections between two hosts now, after a random number of bytes in each direction.
-   */
+  /** Resets all connections between two hosts now, after a random number of bytes in each direction. */
   reset(one: string, other: string): void {
     for (const connection of [...this.#connections]) {
       const { local, remote } = connection
@@ -127,10 +125,7 @@ export class SimulatedNetwork {
     }
   }
 
-  /**
-   * Kills the process on this host: its listeners and connections are closed, and none of its
-   * events are called.
-   */
+  /** Kills the process on this host: its listeners and connections are closed, and none of its events are called. */
   kill(address: string): void {
     for (const key of [...this.#listeners.keys()]) {
       if (key.startsWith(`${address}|`)) this.#listeners.delete(key)

@@ -96,10 +96,7 @@ export class UnsyncedChanges {
     freeBlocks(spoiled, sizeBytes)
   }
 
-  /**
-   * Records the changes of one call, by directory. Each part becomes durable with the sync of its
-   * directory.
-   */
+  /** Records the changes of one call, by directory. Each part becomes durable with the sync of its directory. */
   namesChanged(...parts: readonly (readonly [DirectoryNode, readonly NameEdit[]])[]): void {
     const call = this.#sequence++
     for (const [directory, edits] of parts) this.watchDirectory(directory).pending.push({ call, edits })
@@ -190,9 +187,7 @@ export class UnsyncedChanges {
     return true
   }
 
-  /**
-   * Copies the tree below `root` with its unsynced changes, for another process on the same kernel.
-   */
+  /** Copies the tree below `root` with its unsynced changes, for another process on the same kernel. */
   copy(root: DirectoryNode): { root: DirectoryNode; unsynced: UnsyncedChanges } {
     const unsynced = new UnsyncedChanges(this.#spoils)
     unsynced.#sequence = this.#sequence

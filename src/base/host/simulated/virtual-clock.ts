@@ -74,10 +74,7 @@ export class VirtualClock implements Clock {
     this.#wallStartMs = nowMs - this.#monoMs
   }
 
-  /**
-   * Lets time pass without running timers, as for a paused process. Timers that become due fire
-   * late.
-   */
+  /** Lets time pass without running timers, as for a paused process. Timers that become due fire late. */
   pass(delayMs: number): void {
     this.#monoMs += delayMs
   }
@@ -134,10 +131,7 @@ export class VirtualClock implements Clock {
     return microtasks()
   }
 
-  /**
-   * Completes pending work, then advances from timer to timer up to `endMs`, or until `done()` is
-   * true.
-   */
+  /** Completes pending work, then advances from timer to timer up to `endMs`, or until `done()` is true. */
   async #drive(endMs: number, done: () => boolean): Promise<void> {
     assert(!this.#driven, 'the virtual clock is already being advanced')
     this.#driven = true
@@ -174,9 +168,7 @@ export class VirtualClock implements Clock {
   }
 }
 
-/**
- * Waits for a real turn of the event loop, after which all promises that can settle have settled.
- */
+/** Waits for a real turn of the event loop, after which all promises that can settle have settled. */
 function microtasks(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve)

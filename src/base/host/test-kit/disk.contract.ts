@@ -17,10 +17,7 @@ const OWN_ERRORS = { skip: process.platform === 'win32' }
 
 export type DiskMaker = (t: TestContext) => DiskSetup
 
-/**
- * Tests that every disk must pass, real or simulated. `makeDisk` must remove its files with
- * `t.after`.
- */
+/** Tests that every disk must pass, real or simulated. `makeDisk` must remove its files with `t.after`. */
 export function diskContract(name: string, makeDisk: DiskMaker): void {
   describe(name, () => {
     describe('names', () => namesContract(makeDisk))

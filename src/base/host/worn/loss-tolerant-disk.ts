@@ -1,7 +1,7 @@
 import { errnoOf } from '../../errors.ts'
 import type { Disk, DiskLock, DiskSpace, File, FileStat, Logger, OpenMode } from '../../host.ts'
-import { LostPages } from './lost-pages.ts'
 import { LossTolerantFile } from './loss-tolerant-file.ts'
+import { LostPages } from './lost-pages.ts'
 
 const READ_BYTES = 1024 * 1024
 

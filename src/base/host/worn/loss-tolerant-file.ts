@@ -17,10 +17,7 @@ export class LossTolerantFile implements File {
   readonly #lost: LostPages
   readonly #mayWait: () => boolean
 
-  /**
-   * @param mayWait whether a synchronous read may wait for the device to find out which pages are
-   *   lost
-   */
+  /** @param mayWait whether a synchronous read may wait for the device to find out which pages are lost */
   constructor(file: File, path: string, lost: LostPages, mayWait: () => boolean) {
     this.#file = file
     this.#path = path
@@ -195,10 +192,7 @@ export class LossTolerantFile implements File {
     )
   }
 
-  /**
-   * Overwrites lost pages completely, which makes them readable again, unless that has already
-   * happened.
-   */
+  /** Overwrites lost pages completely, which makes them readable again, unless that has already happened. */
   #rewriteLostPages(pages: readonly number[]): void {
     for (const start of pages) {
       if (!this.#lost.isKnownLost(this.#path, start)) continue

@@ -59,10 +59,7 @@ export class LostPages {
     }
   }
 
-  /**
-   * Whether the unreadable page at this position is permanently lost, not only temporarily
-   * unavailable.
-   */
+  /** Whether the unreadable page at this position is permanently lost, not only temporarily unavailable. */
   isLostSync(path: string, position: number): boolean {
     const page = Math.floor(position / PAGE_BYTES)
     if (this.isKnownLost(path, position)) return true

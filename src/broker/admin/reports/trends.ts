@@ -1,7 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Alert } from '../../../protocol/body/alerts.ts'
-import type { Trend, TrendRange } from '../../../protocol/body/trends.ts'
-import { TREND_RANGES } from '../../../protocol/body/trends.ts'
+import { TREND_RANGES, type Trend, type TrendRange } from '../../../protocol/body/trends.ts'
 
 export type TrendSubject =
   | { readonly kind: 'broker' }

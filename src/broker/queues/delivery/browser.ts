@@ -1,6 +1,6 @@
+import { NO_ID } from '../model/id-ranges.ts'
 import type { Queue } from '../model/queue.ts'
 import type { Receiver } from '../model/receiver.ts'
-import { NO_ID } from '../model/id-ranges.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { expiryOf } from './expiry.ts'
 import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-cursor.ts'

@@ -5,8 +5,8 @@ import type { ListEdits } from '../journal/list-edits.ts'
 import type { QueueTotals } from '../model/queue-counts.ts'
 import type { QueueOwner } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
-import type { ReadyQueues } from './ready-queues.ts'
 import type { MessageSource } from './message-source.ts'
+import type { ReadyQueues } from './ready-queues.ts'
 
 /** The services that the dispatchers of all queues share. Here, `deadLetter` never throws. */
 export interface DeliveryParts extends QueueOwner {

@@ -4,13 +4,13 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { GetRequest, Receiver, Subscription } from '../model/receiver.ts'
-import { ReadyQueues } from './ready-queues.ts'
 import { Browser } from './browser.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { mayExpireOrOverflow, mayOverflow } from './expiry.ts'
 import { MessageSource } from './message-source.ts'
 import type { QueueCursor } from './queue-cursor.ts'
+import { ReadyQueues } from './ready-queues.ts'
 
 /** A dispatcher outlives its last client by this time, so that repeated single gets reuse its delivery marks. */
 const LINGER_MS = 1000

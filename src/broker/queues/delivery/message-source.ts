@@ -6,8 +6,8 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import { MessageLookup } from '../journal/message-lookup.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
-import type { ReadyQueues } from './ready-queues.ts'
 import type { QueueCursor } from './queue-cursor.ts'
+import type { ReadyQueues } from './ready-queues.ts'
 
 /** Limit of parallel loads. More would evict each other from the caches. */
 const LOADS_MAX = 8

@@ -1,10 +1,10 @@
 import { firstIndex } from '../../../base/first-index.ts'
 import { COUNT_MAX } from '../journal/record-window.ts'
 import { IdBits } from '../model/id-bits.ts'
+import { type IdRanges, NO_ID, subtractRanges, unionOf } from '../model/id-ranges.ts'
 import type { MessageList } from '../model/queue.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import { type Receiver, redeliveriesOf } from '../model/receiver.ts'
-import { type IdRanges, NO_ID, subtractRanges, unionOf } from '../model/id-ranges.ts'
 import { Cursor, PREFETCHED_RANGES, SKIPPED_MAX } from './cursor.ts'
 import { RequeuedMessages, type RequeuePlace } from './requeued.ts'
 

@@ -1,10 +1,9 @@
-import type { WorkSlices } from '../../../base/work-slices.ts'
-import { STEPS_PER_CLOCK_READ } from '../../../base/work-slices.ts'
+import { STEPS_PER_CLOCK_READ, type WorkSlices } from '../../../base/work-slices.ts'
+import { NO_ID } from '../model/id-ranges.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
-import { NO_ID } from '../model/id-ranges.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-cursor.ts'
 

@@ -1,11 +1,11 @@
 import { IdBits } from '../model/id-bits.ts'
+import { NO_ID } from '../model/id-ranges.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { Receiver } from '../model/receiver.ts'
-import { NO_ID } from '../model/id-ranges.ts'
+import { ConsumerScan } from './consumer-scan.ts'
 import type { Consumers } from './consumers.ts'
 import { type MessageGroup, MessageGroups } from './message-groups.ts'
 import type { QueueCursor } from './queue-cursor.ts'
-import { ConsumerScan } from './consumer-scan.ts'
 
 /** After this many skipped messages, the next consumer is served. */
 const SKIPS_PER_TURN = 256

@@ -9,11 +9,12 @@
 //     RETURNS     queue id, level, id, count
 //     DEFINITION  kind, text
 //     TTLS        queue id, level, count, (end, ttlMs + 1 or 0 for none)*      needs the feature `queue-rules`
+
+import type { IdRanges } from '../model/id-ranges.ts'
 import { malformed, Packer, type Unpacker } from '../model/packing.ts'
 import { type KeptTtl, LIFETIMES, type MessageList, type Queue, type QueueShape } from '../model/queue.ts'
 import type { JournaledState } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
-import type { IdRanges } from '../model/id-ranges.ts'
 
 const ChangeKind = {
   FACTS: 1,

@@ -1,7 +1,7 @@
 import type { ConnectionCharge } from '../../../base/heap-budget.ts'
+import { type IdRanges, pushRange, rangesOf } from '../model/id-ranges.ts'
 import type { KeptTtl, MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
-import { type IdRanges, pushRange, rangesOf } from '../model/id-ranges.ts'
 import type { JournalWriter } from './journal-writer.ts'
 
 /** Beyond this many pending removals, they are written in this turn, which limits the time for sorting them. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
-import { IdSet } from './id-set.ts'
 import { idsOf, rangesOf } from './id-ranges.ts'
+import { IdSet } from './id-set.ts'
 
 describe('IdSet', () => {
   it('behaves like a sorted set, also beyond 32 bits', () => {

@@ -1,6 +1,6 @@
 import { firstIndex } from '../../../base/first-index.ts'
-import { putRange, RANGE_BYTES_MAX, Unpacker } from './packing.ts'
 import { countOf, type IdRanges, pushRange, subtractRanges, unionOf } from './id-ranges.ts'
+import { putRange, RANGE_BYTES_MAX, Unpacker } from './packing.ts'
 
 /** Minimum: V8 keeps arrays of this size on its heap. Maximum: limited because a change unpacks a whole chunk. */
 const [CHUNK_BYTES_MIN, CHUNK_BYTES_MAX] = [64, 1024]

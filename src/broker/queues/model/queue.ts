@@ -1,7 +1,7 @@
+import { countOf, type IdRanges, idsOf } from './id-ranges.ts'
 import { IdSet } from './id-set.ts'
 import type { QueueMessage } from './queue-message.ts'
 import type { QueueRules } from './queue-rules.ts'
-import { countOf, type IdRanges, idsOf } from './id-ranges.ts'
 
 /** `transient` queues survive a leader change but no restart; `connection` ones neither. Array indexes are stored. */
 export const LIFETIMES = ['durable', 'transient', 'connection'] as const

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import { InFlightTimers } from './in-flight-timers.ts'
+import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 
 const count = fc.integer({ min: 1, max: 6 })
 
@@ -16,10 +16,7 @@ const step = fc.oneof(
 
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
 
-/**
- * Model of timers, a log for their copies, and a snapshot that may be outdated. The index is a
- * plain list.
- */
+/** Model of timers, a log for their copies, and a snapshot that may be outdated. The index is a plain list. */
 class FlightsRun {
   #flights = new InFlightTimers()
   /** All timers by offset: the timer topic. */

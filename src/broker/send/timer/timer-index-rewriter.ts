@@ -83,9 +83,7 @@ export class TimerIndexRewriter {
     return entry.dueMs - earlyMs - dueTimeShiftOf(entry, this.#pendingShiftMs)
   }
 
-  /**
-   * Changes the index as soon as no other operation uses it. No operation begins meanwhile.
-   */
+  /** Changes the index as soon as no other operation uses it. No operation begins meanwhile. */
   async #rewriteWhenIdle(): Promise<void> {
     let isDone = false
     // Yield first: the caller may have noticed the change just before a save or merge, which must finish.

@@ -14,10 +14,7 @@ import type { IncomingMessage } from '../../topics/message/incoming-message.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import type { TimerCountChange } from './timer-counts.ts'
 
-/**
- * RocketMQ's `timerPrecisionMs`: TIMER_OUT_MS is the second before the one in which a message is
- * due.
- */
+/** RocketMQ's `timerPrecisionMs`: TIMER_OUT_MS is the second before the one in which a message is due. */
 export const TIMER_PRECISION_MS = 1000
 
 /** Common prefix of the properties that request a timer. One search rules out most messages. */

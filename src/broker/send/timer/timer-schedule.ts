@@ -6,9 +6,9 @@ import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import { TimerCheckpoints } from './timer-checkpoints.ts'
 import type { TimerCountChange, TimerCounts } from './timer-counts.ts'
 import { TimerDispatch } from './timer-dispatch.ts'
-import { TimerTopicReader } from './timer-topic-reader.ts'
 import { TimerIndexRewriter } from './timer-index-rewriter.ts'
 import { HEAP_SIZE_MAX, RETRY_INTERVAL_MS, type TimerParts, TimerState } from './timer-state.ts'
+import { TimerTopicReader } from './timer-topic-reader.ts'
 
 /** Polling interval while waiting for the timer index to become complete. */
 const WAIT_MS = 5

@@ -9,12 +9,12 @@ import { DeletionMarks } from '../../tables/metadata/deletion-marks.ts'
 import type { BrokerCounters } from '../../topics/stats/broker-counters.ts'
 import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
 import type { MessageCopier } from '../message-copier.ts'
-import { TimerIndex } from './index/timer-index.ts'
 import { AlreadyDeliveredTimers } from './already-delivered-timers.ts'
-import { TimerCounts } from './timer-counts.ts'
-import type { TimerTopicReader } from './timer-topic-reader.ts'
 import { InFlightTimers } from './in-flight-timers.ts'
+import { TimerIndex } from './index/timer-index.ts'
+import { TimerCounts } from './timer-counts.ts'
 import { TIMERS_FOLDER } from './timer-snapshot.ts'
+import type { TimerTopicReader } from './timer-topic-reader.ts'
 
 /** Number of timers in memory above which they are written to a run. */
 export const HEAP_SIZE_MAX = 65_536

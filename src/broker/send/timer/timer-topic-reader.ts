@@ -10,9 +10,7 @@ import type { TimerEntry } from './index/timer-entry.ts'
 import type { TimerCountChange } from './timer-counts.ts'
 import { timerCountChangeOf, timerEntryOf } from './timer-message.ts'
 
-/**
- * Maximum number of messages read per turn, and of their bytes. The first message is always read.
- */
+/** Maximum number of messages read per turn, and of their bytes. The first message is always read. */
 const TURN_COUNT_MAX = 512
 const TURN_BYTES_MAX = 1024 * 1024
 
@@ -31,9 +29,7 @@ export class TimerTopicReader {
   #next: number
   /** Store time of the last message that was read. */
   #readUntilMs = 0
-  /**
-   * Whether the next read is limited to one record, because the last one found a damaged record.
-   */
+  /** Whether the next read is limited to one record, because the last one found a damaged record. */
   #readsSingleRecord = false
   /** Whether to repair the record at `#next` before the next read. */
   #needsRepair = false
@@ -60,10 +56,7 @@ export class TimerTopicReader {
     return this.#next
   }
 
-  /**
-   * All messages stored before this time were read; ms since 1970. Infinity if there is nothing
-   * left to read.
-   */
+  /** All messages stored before this time were read; ms since 1970. Infinity if there is nothing left to read. */
   get readUntilMs(): number {
     return this.hasMore ? this.#time.wallMs(this.#readUntilMs) : Number.POSITIVE_INFINITY
   }

@@ -24,10 +24,7 @@ const INDEXES_BY_UNIT: Readonly<Record<QueueTrafficUnit, readonly [sum: number, 
   timedMs: [MS_INDEX, TIMED_REQUESTS_INDEX],
 }
 
-/**
- * Queues with higher ids are counted only in their topic: samples of all queues would take too much
- * memory.
- */
+/** Queues with higher ids are counted only in their topic: samples of all queues would take too much memory. */
 const QUEUE_ID_MAX = 4095
 
 /**
@@ -52,9 +49,7 @@ export class QueueTraffic extends Traffic {
     numbers[at + REQUESTS_INDEX] = (numbers[at + REQUESTS_INDEX] as number) + 1
   }
 
-  /**
-   * Subtracts `times` requests, for messages that are counted one by one but came in one request.
-   */
+  /** Subtracts `times` requests, for messages that are counted one by one but came in one request. */
   subtractRequests(queueId: number, times: number): void {
     this.times -= times
     if (queueId > QUEUE_ID_MAX) return

@@ -1,6 +1,6 @@
 import type { FormatFeature } from '../../../base/release.ts'
-import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import { SizeTrackingMap } from '../../../base/size-tracking-map.ts'
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { LargeMetadataTable } from './metadata.ts'

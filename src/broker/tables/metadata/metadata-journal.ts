@@ -9,15 +9,10 @@ import type { JournalTwins } from './journal-twins.ts'
 
 const NAME_DIGITS = 20
 
-/**
- * Initial size of the buffer for the lines of one turn. It grows if needed and shrinks afterwards.
- */
+/** Initial size of the buffer for the lines of one turn. It grows if needed and shrinks afterwards. */
 const LINES_BYTES = 16 * 1024
 
-/**
- * Number of attempts to sync urgent changes, each in a new journal, before the JSON files have to
- * store them.
- */
+/** Number of attempts to sync urgent changes, each in a new journal, before the JSON files have to store them. */
 const SYNC_ATTEMPTS = 2
 
 /** Bytes of a long line that are encoded or written in one step. */

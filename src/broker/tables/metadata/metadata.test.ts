@@ -7,8 +7,7 @@ import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import { replaceWithoutBackupSync } from '../../../base/lone-file.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { Turn } from '../../../base/turn.ts'
-import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
-import { FAST_JSON_LIMITS } from '../../../protocol/json/fastjson.ts'
+import { FAST_JSON_LIMITS, type FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../../../protocol/json/json-fields.ts'
 import { LazyList } from '../../../protocol/json/lazy-json.ts'
 import type { FlushDiskType } from '../../../store/store-settings.ts'
@@ -50,9 +49,7 @@ class Words implements MetadataTable {
   }
 }
 
-/**
- * A table with two numbers: the last round that has begun, and the last even one that has ended.
- */
+/** A table with two numbers: the last round that has begun, and the last even one that has ended. */
 class Rounds implements MetadataTable {
   readonly fileName = 'rounds.json'
   readonly journalKind = 'r'

@@ -466,10 +466,7 @@ export class Metadata {
     this.#journal.close()
   }
 
-  /**
-   * Creates the folders and syncs their names. Otherwise a power failure could remove them with
-   * their files.
-   */
+  /** Creates the folders and syncs their names. Otherwise a power failure could remove them with their files. */
   #makeDirs(): void {
     const { disk } = this.#host
     if (disk.statSync(this.#dir)) return

@@ -14,7 +14,6 @@ import {
   nextDataVersion,
   readDataVersion,
 } from '../../../protocol/model/data-version.ts'
-import type { PartitionLayout } from '../../../protocol/model/partition-layout.ts'
 import {
   checkTopic,
   groupOfTopic,
@@ -27,6 +26,7 @@ import {
   replyTopicOf,
   SystemTopic,
 } from '../../../protocol/model/names.ts'
+import type { PartitionLayout } from '../../../protocol/model/partition-layout.ts'
 import { isInherited, Permission } from '../../../protocol/model/permission.ts'
 import { ONE_QUEUE, type TopicConfig, topicConfig } from '../../../protocol/model/topic-config.ts'
 import type { TopicQueues } from '../../../store/consume-queue/consume-queue-table.ts'
@@ -64,10 +64,7 @@ export interface Topic {
   config: TopicConfig
   /** The topic id that was stored with the topic, if any. Use `idOf` for the effective id. */
   storedId: string | undefined
-  /**
-   * Queues that clients may read: those of `config`, and others with unread messages
-   * (`ClosingQueues`).
-   */
+  /** Queues that clients may read: those of `config`, and others with unread messages (`ClosingQueues`). */
   readQueueNums: number
   readonly queues: TopicQueues
   /** Whether it is one of RocketMQ's system topics, or one that belongs to this cluster. */
@@ -113,10 +110,7 @@ export class TopicTable implements LargeMetadataTable {
   readonly journalKind = 't'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
-  /**
-   * Called for each topic whose read queues were reduced, or that has fewer read queues than write
-   * queues.
-   */
+  /** Called for each topic whose read queues were reduced, or that has fewer read queues than write queues. */
   onQueuesReduced: (topic: Topic, before: number) => void = () => undefined
   /** Called after a batch of topics is removed from the table, before their queues are deleted. */
   onDeleted: () => void = () => undefined

@@ -5,10 +5,7 @@ import { sizeBytesOf } from '../../../base/written/amounts.ts'
 /** Direction that a quota limits: messages from producers, or messages to consumers. */
 export type QuotaDirection = 'send' | 'pull'
 
-/**
- * What the messages are counted by: client (its user, or its address without authentication), group
- * or topic.
- */
+/** What the messages are counted by: client (its user, or its address without authentication), group or topic. */
 export type QuotaKind = 'client' | 'group' | 'topic'
 
 /** Limits per second; Infinity: no limit. */

@@ -22,10 +22,7 @@ export interface ClientChannel {
   readonly protocol: string
   /** Set if the client pops, and never divides queues with the other members of its group. */
   readonly popper?: PoppingClient
-  /**
-   * Notifies the client that members have joined or left its consumer group, so that it must
-   * rebalance.
-   */
+  /** Notifies the client that members have joined or left its consumer group, so that it must rebalance. */
   groupChanged(group: string): void
   /**
    * Requests from a producer the state of a message's transaction.

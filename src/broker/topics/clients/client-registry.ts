@@ -14,10 +14,7 @@ import { LastSubscriptions } from './last-subscriptions.ts'
  */
 export const HEARTBEAT_TIMEOUT_MS = 120_000
 
-/**
- * These limits restrict the memory that one connection can use (R20). An official client has a few
- * groups.
- */
+/** These limits restrict the memory that one connection can use (R20). An official client has a few groups. */
 const GROUPS_PER_CONNECTION_MAX = 10_000
 const SUBSCRIPTIONS_LENGTH_MAX = 16 * 1024 * 1024
 

@@ -7,8 +7,8 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../../protocol/model/names.ts'
-import { recordsAndTraces } from '../../../store/damage/strict-walk.ts'
 import { tracedRecordsIn } from '../../../store/damage/record-traces.ts'
+import { recordsAndTraces } from '../../../store/damage/strict-walk.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
@@ -25,10 +25,7 @@ import {
   type UniqueKeyPosition,
 } from './first-message.ts'
 
-/**
- * Bytes of log after which a segment is closed. Limits how much of the log is read at the next
- * start.
- */
+/** Bytes of log after which a segment is closed. Limits how much of the log is read at the next start. */
 const SEGMENT_BYTES = 64 * 1024 * 1024
 
 /** Estimated memory per deduplication key. */

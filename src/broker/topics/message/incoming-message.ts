@@ -1,9 +1,6 @@
 import type { Topic } from '../../tables/metadata/topic-table.ts'
 
-/**
- * A message from a gateway. Its parts are ranges of the gateway's buffers. One instance is reused
- * for all messages.
- */
+/** A message from a gateway. Its parts are ranges of the gateway's buffers. One instance is reused for all messages. */
 export class IncomingMessage {
   topic: Topic | undefined
   /** Destination queue. If negative, the broker chooses one. */

@@ -15,10 +15,7 @@ function textOf({ front, frontAt, frontEnd, buffer, at, end }: StoredProperties)
   return front.toString('utf8', frontAt, frontEnd) + buffer.toString('utf8', at, end)
 }
 
-/**
- * Property texts: pairs, the broker's own names, pairs without name or value, with or without a
- * last separator.
- */
+/** Property texts: pairs, the broker's own names, pairs without name or value, with or without a last separator. */
 const texts = fc
   .tuple(
     fc.array(

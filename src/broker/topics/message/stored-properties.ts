@@ -81,10 +81,7 @@ export class StoredProperties {
   /** Whether `join` can use the message's and the batch's properties unchanged, for the last checked layouts. */
   #isJoinable = false
   #checkedLayout = 0
-  /**
-   * Layout of properties that can be stored unchanged: none must be removed, and there is a unique
-   * key.
-   */
+  /** Layout of properties that can be stored unchanged: none must be removed, and there is a unique key. */
   #plainLayout = 0
   #checkedSharedLayout = 0
   /**

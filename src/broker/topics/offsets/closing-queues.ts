@@ -36,10 +36,7 @@ interface ClosingQueuesParts {
  */
 export class ClosingQueues implements BrokerFeature {
   readonly #parts: ClosingQueuesParts
-  /**
-   * Topics with more open queues than configured, and topics with more write queues than read
-   * queues.
-   */
+  /** Topics with more open queues than configured, and topics with more write queues than read queues. */
   readonly #watched = new Set<Topic>()
   #hasFailed = false
 
@@ -54,9 +51,7 @@ export class ClosingQueues implements BrokerFeature {
     this.#parts.scope.every(CHECK_INTERVAL_MS, () => this.#checkWatchedTopics())
   }
 
-  /**
-   * Reopens closed queues in which a group has messages to read, for example after an offset reset.
-   */
+  /** Reopens closed queues in which a group has messages to read, for example after an offset reset. */
   reopen(topic: Topic): void {
     const before = topic.readQueueNums
     const there = this.existingQueueCount(topic)

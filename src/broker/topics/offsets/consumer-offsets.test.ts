@@ -62,10 +62,7 @@ class ExpectedState {
 class OffsetsRun {
   #work: (() => void)[] = []
   #offsets = this.#opened()
-  /**
-   * The last snapshot, the journal lines after it, and the lines of this turn, which are not in the
-   * journal yet.
-   */
+  /** The last snapshot, the journal lines after it, and the lines of this turn, which are not in the journal yet. */
   #snapshot: Buffer | undefined
   #journal: string[] = []
   #lines: string[] = []

@@ -65,10 +65,7 @@ export class GroupTopicState {
   /** Acknowledged pops, and check points of pops. Undefined if there were none. */
   acks: Traffic | undefined
   checkPoints: Traffic | undefined
-  /**
-   * Range in which the group holds popped messages, by queue id. Used by recovery if the revive log
-   * is damaged.
-   */
+  /** Range in which the group holds popped messages, by queue id. Used by recovery if the revive log is damaged. */
   popRanges: Map<number, PopRange> | undefined
   /** Highest offset before a rewind, by queue id. Saved in the table's file; a journal replay derives later ones. */
   rewinds: Map<number, number> | undefined
@@ -174,18 +171,12 @@ export class GroupTopicState {
     return Math.max(Math.min(before, end) - from, 0)
   }
 
-  /**
-   * Called when the group was moved to another offset. Later deliveries then do not count as
-   * repeated.
-   */
+  /** Called when the group was moved to another offset. Later deliveries then do not count as repeated. */
   forgetDelivered(queueId: number): void {
     if (queueId < this.#deliveredEnds.length) this.#deliveredEnds[queueId] = 0
   }
 
-  /**
-   * Stores an offset. It may be lower than the previous one, because clients rewind by committing a
-   * lower offset.
-   */
+  /** Stores an offset. It may be lower than the previous one, because clients rewind by committing a lower offset. */
   commit(queueId: number, offset: number): void {
     const before = this.#offsets[queueId]
     if (before === offset) return
@@ -333,10 +324,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.#journalChange(`-${key} ${this.#resetCounts.addForAll(key)}`)
   }
 
-  /**
-   * Resets an offset. The group's next pull of the queue returns the new offset, whatever offset it
-   * requests.
-   */
+  /** Resets an offset. The group's next pull of the queue returns the new offset, whatever offset it requests. */
   reset(group: string, topic: string, queueId: number, offset: number): void {
     this.of(group, topic).commit(queueId, offset)
     this.of(group, topic).changedQueues?.add(queueId)

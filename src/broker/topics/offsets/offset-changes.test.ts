@@ -10,10 +10,7 @@ import { TEST_START_MS, testHost } from '../../../store/test-kit/test-store.ts'
 
 const GROUP = 'billing'
 
-/**
- * Creates two queues with six messages each. The group has offset 3 in the first and none in the
- * second.
- */
+/** Creates two queues with six messages each. The group has offset 3 in the first and none in the second. */
 async function setUp(): Promise<{ test: ModuleFixture; disk: FaultyDisk }> {
   const clock = new VirtualClock(TEST_START_MS)
   const disk = new FaultyDisk({ clock })

@@ -42,9 +42,7 @@ export class BrokerCounters {
   /** Pulls that found messages, and pulls that did not. */
   pullsFound = 0
   pullsMissed = 0
-  /**
-   * Timer messages added to the timer index, and timer messages delivered or stored again from it.
-   */
+  /** Timer messages added to the timer index, and timer messages delivered or stored again from it. */
   timersIn = 0
   timersOut = 0
   /** Messages skipped because they could not be delivered and must not block others. */
@@ -80,10 +78,7 @@ export class BrokerCounters {
     this.#today = day
   }
 
-  /**
-   * Returns events per second over the last 10, 60 and 600 seconds, or over the broker's uptime if
-   * that is shorter.
-   */
+  /** Returns events per second over the last 10, 60 and 600 seconds, or over the broker's uptime if that is shorter. */
   rates(counter: RatedCounter): number[] {
     const newest = this.#samples.at(-1)
     return WINDOWS_SAMPLES.map((count) => {

@@ -107,10 +107,7 @@ export class BrokerStats implements BrokerFeature {
     if (!topic.isSystem) this.#counters.userPut += count
   }
 
-  /**
-   * Counts a delayed message that was delivered to its topic. It counts a second time there, as in
-   * RocketMQ.
-   */
+  /** Counts a delayed message that was delivered to its topic. It counts a second time there, as in RocketMQ. */
   delivered(topicName: string, queueId: number, bytes: number, type: 'delay' | 'due' = 'delay'): void {
     const topic = this.#topics.get(topicName)
     if (topic) this.put(topic, queueId, bytes, type)

@@ -1,5 +1,5 @@
-import { DeadlineTimer } from '../../../base/deadline-timer.ts'
 import { DeadlineBuckets } from '../../../base/deadline-buckets.ts'
+import { DeadlineTimer } from '../../../base/deadline-timer.ts'
 import type { Clock } from '../../../base/host.ts'
 import { MultiMap } from '../../../base/multi-map.ts'
 import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'

@@ -1,5 +1,4 @@
-import type { AlertReading } from '../../../alerts/reading.ts'
-import { ratioOf, readingsOf, stateBelowLimit } from '../../../alerts/reading.ts'
+import { type AlertReading, ratioOf, readingsOf, stateBelowLimit } from '../../../alerts/reading.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import {
   isAboutQueue,

@@ -4,8 +4,8 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import { rabbitNodeNameOf, rabbitNodeStatsOf } from '../../../broker/admin/reports/node-figures.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { amqpModel } from '../model/amqp-model.ts'
-import { SIZE_CLASSES } from '../model/vhost-traffic.ts'
 import type { QueueReport } from '../model/types/vhost-reports.ts'
+import { SIZE_CLASSES } from '../model/vhost-traffic.ts'
 
 type Row = readonly [name: string, help: string, value: number | undefined]
 

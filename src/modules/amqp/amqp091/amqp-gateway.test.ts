@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
+import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { methodFrame } from './codec/methods.ts'
 import { TestAmqp } from './test-kit/test-amqp.ts'
 import { openingFrames, publishFrames } from './test-kit/test-client.ts'

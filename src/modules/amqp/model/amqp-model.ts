@@ -1,5 +1,5 @@
-import { QUEUE_RULES } from '../../../base/release.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { QUEUE_RULES } from '../../../base/release.ts'
 import type { UpgradeFeature } from '../../../broker/admin/upgrade-feature.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { DrainFeature } from '../../../cluster/drain/drain-feature.ts'

@@ -3,10 +3,10 @@ import { describe, it } from 'node:test'
 import { randomBelow } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { TestHosts } from '../test-kit/test-hosts.ts'
-import { VhostState } from './vhost-state.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Binding, ExchangeDefinition } from './types/definitions.ts'
 import { textOf } from './types/table.ts'
+import { VhostState } from './vhost-state.ts'
 
 const EXCHANGES = ['x0', 'x1', 'x2', 'x3']
 const QUEUES = ['q0', 'q1', 'q2', 'q3', 'transient']

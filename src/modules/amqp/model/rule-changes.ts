@@ -5,8 +5,8 @@ import { mayOverflow } from '../../../broker/queues/delivery/expiry.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { EffectiveRules } from './rules/effective-rules.ts'
 import { deadLetterQueueOf } from './rules/jms-rules.ts'
-import { titleOf } from './types/vhost-error.ts'
 import { textOf } from './types/table.ts'
+import { titleOf } from './types/vhost-error.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
 /** The size limit of the list of changes, which must fit into a response header. */

@@ -1,7 +1,4 @@
 import { bindingBytesOf } from './estimates.ts'
-import { refuseDefaultExchange, type VhostExchanges } from './vhost-exchanges.ts'
-import type { VhostQueues } from './vhost-queues.ts'
-import type { VhostState } from './vhost-state.ts'
 import { isTempTopicKey } from './jms-message/destination.ts'
 import { bindingOf, type Link, rowOf } from './routing/binding-graph.ts'
 import { routingOf } from './routing/exchange-types.ts'
@@ -10,6 +7,9 @@ import { checkName, storedText } from './rules/value-checks.ts'
 import type { BindingRow } from './types/change.ts'
 import type { Actor } from './types/clients.ts'
 import type { Binding, DestinationKind } from './types/definitions.ts'
+import { refuseDefaultExchange, type VhostExchanges } from './vhost-exchanges.ts'
+import type { VhostQueues } from './vhost-queues.ts'
+import type { VhostState } from './vhost-state.ts'
 
 /** The bindings of a virtual host, without the implicit ones of the default exchange. */
 export class VhostBindings {

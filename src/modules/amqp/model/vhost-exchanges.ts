@@ -1,11 +1,11 @@
 import { pushAll } from '../../../base/lists.ts'
 import { exchangeBytesOf } from './estimates.ts'
-import type { VhostState } from './vhost-state.ts'
 import { routingOf } from './routing/exchange-types.ts'
 import { checkEquivalent, checkExchangeArgument, checkNewName, storedText } from './rules/value-checks.ts'
 import { type AppliedPolicies, DELAYED_TYPE, type ExchangeDefinition } from './types/definitions.ts'
-import { HostError, invalidRequest, titleOf } from './types/vhost-error.ts'
 import { type Table, tableOf } from './types/table.ts'
+import { HostError, invalidRequest, titleOf } from './types/vhost-error.ts'
+import type { VhostState } from './vhost-state.ts'
 
 const COMPARED_FIELDS = ['type', 'durable', 'auto_delete', 'internal', 'alternate-exchange']
 

@@ -1,11 +1,11 @@
 import { policyBytesOf } from './estimates.ts'
-import type { VhostState } from './vhost-state.ts'
 import { inertSettings } from './rules/inert-settings.ts'
 import { hasJmsSetting, hasPerQueueDeadLetters } from './rules/jms-rules.ts'
 import { checkPolicy, type PolicyTarget } from './rules/policy-list.ts'
 import type { Change, PolicyKind } from './types/change.ts'
 import type { Policy } from './types/definitions.ts'
 import { isEqual, NO_FIELDS, type Table } from './types/table.ts'
+import type { VhostState } from './vhost-state.ts'
 
 /** A policy may grow by this much even when memory is full, so that an operator can still add a limit. */
 const SMALL_CHANGE_BYTES = 1024

@@ -1,15 +1,15 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import type { VhostExchanges } from './vhost-exchanges.ts'
-import type { VhostState } from './vhost-state.ts'
 import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 import { type Actor, OPERATOR } from './types/clients.ts'
 import type { ExchangeDefinition } from './types/definitions.ts'
-import { HostError, titleOf } from './types/vhost-error.ts'
-import { recordBytesMax } from './types/vhost-extension.ts'
 import { DEFAULT_FORMAT } from './types/message-format.ts'
 import { REFUSED } from './types/outcome.ts'
+import { HostError, titleOf } from './types/vhost-error.ts'
+import { recordBytesMax } from './types/vhost-extension.ts'
+import type { VhostExchanges } from './vhost-exchanges.ts'
+import type { VhostState } from './vhost-state.ts'
 
 /** The size limit of a transaction, which the queue engine stores at once. The last message may exceed it. */
 export const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024

@@ -4,7 +4,6 @@ import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
 import { queueBytesOf } from '../../../broker/queues/model/queue-state.ts'
 import type { GetRequest, Receiver, Subscription } from '../../../broker/queues/model/receiver.ts'
 import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
-import type { VhostState } from './vhost-state.ts'
 import { QueueOwners } from './queue-owners.ts'
 import { EffectiveRules } from './rules/effective-rules.ts'
 import { hasJmsSetting, hasPerQueueDeadLetters } from './rules/jms-rules.ts'
@@ -20,9 +19,10 @@ import {
 import { checkNewName, storedText } from './rules/value-checks.ts'
 import { type Actor, type ConsumerOptions, OPERATOR } from './types/clients.ts'
 import type { AppliedPolicies, QueueDefinition, QueueType } from './types/definitions.ts'
+import type { Table } from './types/table.ts'
 import { HostError, invalidRequest, titleOf } from './types/vhost-error.ts'
 import type { Streams } from './types/vhost-extension.ts'
-import type { Table } from './types/table.ts'
+import type { VhostState } from './vhost-state.ts'
 
 export interface DeleteConditions {
   readonly ifUnused?: boolean

@@ -1,12 +1,12 @@
+import type { VhostConnection } from './types/clients.ts'
+import type { VhostSettings } from './types/definitions.ts'
+import { HostError } from './types/vhost-error.ts'
 import { VhostBindings } from './vhost-bindings.ts'
 import { VhostExchanges } from './vhost-exchanges.ts'
 import { VhostPolicies } from './vhost-policies.ts'
 import { VhostPublisher } from './vhost-publisher.ts'
 import { VhostQueues } from './vhost-queues.ts'
 import type { VhostState } from './vhost-state.ts'
-import type { VhostConnection } from './types/clients.ts'
-import type { VhostSettings } from './types/definitions.ts'
-import { HostError } from './types/vhost-error.ts'
 
 /**
  * A namespace of queues, exchanges and policies. Operations check no permissions, and throw `HostError` or queue

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
+import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { VhostSession } from '../jms/client/vhost-session.ts'
 import { VhostPermit } from '../model/access/vhost-permit.ts'
 import { amqpModel } from '../model/amqp-model.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
+import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { IgnoredRequestLog } from '../../contract/ignored.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { OPERATOR } from '../model/types/clients.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
+import { fullPermission, NO_GRANTS } from '../../../auth/vhost-grants.ts'
 import { RELEASE } from '../../../base/release.ts'
 import { messageWith } from '../../../broker/test-kit/test-queues.ts'
 import { bridgeModel } from '../../bridge/model/topic-bridge.ts'

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
-import { withTimeout } from '../../../base/with-timeout.ts'
 import { setNewest } from '../../../base/newest.ts'
+import { withTimeout } from '../../../base/with-timeout.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PlacementCache } from '../../../cluster/placements.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'

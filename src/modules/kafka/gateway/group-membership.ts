@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
-import { Scope } from '../../../base/scope.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { Scope } from '../../../base/scope.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { kafkaState } from '../model/kafka-state.ts'

@@ -1,10 +1,8 @@
-import type { AlertFeature } from '../../../alerts/reading.ts'
-import { readingsOf } from '../../../alerts/reading.ts'
+import { type AlertFeature, readingsOf } from '../../../alerts/reading.ts'
 import { boundTo } from '../../../base/metric.ts'
 import type { FeatureFactory } from '../../../broker/broker.ts'
 import type { MetricsFeature } from '../../../monitoring/metrics-feature.ts'
-import type { BacklogTotals } from '../model/session-census.ts'
-import { sessionsReport, sumBacklogs } from '../model/session-census.ts'
+import { type BacklogTotals, sessionsReport, sumBacklogs } from '../model/session-census.ts'
 import { sessionMetrics } from './session-metrics.ts'
 import { sessionProblems } from './session-problems.ts'
 

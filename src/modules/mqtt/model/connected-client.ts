@@ -15,8 +15,8 @@ import type {
   SessionLink,
   SubscribeResult,
 } from './types/client.ts'
-import type { Sender } from './types/protocol-bridge.ts'
 import { type FilterOptions, packDeliveryFlags, type Qos } from './types/options.ts'
+import type { Sender } from './types/protocol-bridge.ts'
 
 /** A session may have this many unreleased QoS 2 packet ids even when the memory limit is reached. */
 const FEW_PACKET_IDS = 64

@@ -6,10 +6,10 @@ import type { Routing } from './delivery/router.ts'
 import { ENTRY_BYTES } from './state/retained-table.ts'
 import type { Subscriptions } from './subscriptions.ts'
 import type { PublishResult } from './types/client.ts'
-import type { Sender } from './types/protocol-bridge.ts'
 import { PUBLISH_LIMITS } from './types/limits.ts'
 import { hasMoreLevels, isValidName, matches } from './types/names.ts'
 import { hasRetain, packDeliveryFlags, type Qos, qosOf } from './types/options.ts'
+import type { Sender } from './types/protocol-bridge.ts'
 
 /** After this many message copies in one turn, publishers wait for the next turn. */
 const COPIES_PER_TURN = 32_768

@@ -66,10 +66,7 @@ export class TestTransactions {
     return tx
   }
 
-  /**
-   * Restarts the broker after kill -9: the disk has only what was written to the kernel. Producers
-   * reconnect.
-   */
+  /** Restarts the broker after kill -9: the disk has only what was written to the kernel. Producers reconnect. */
   killed(laterMs = 0): TestTransactions {
     const clock = new VirtualClock(this.test.clock.nowMs() + laterMs)
     const tx = new TestTransactions(this.disk.afterProcessKill(), clock, this.#options)

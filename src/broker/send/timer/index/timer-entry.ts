@@ -38,10 +38,7 @@ export function dueTimeShiftOf({ kind }: TimerEntry, byMs: number): number {
   return kind === TimerKind.DELETE ? Math.min(byMs, 0) : byMs
 }
 
-/**
- * Size of an entry in a run: int64 due time, int64 queue offset, int64 log offset, int32 record
- * size, int32 kind.
- */
+/** Size of an entry in a run: int64 due time, int64 queue offset, int64 log offset, int32 record size, int32 kind. */
 export const TIMER_ENTRY_BYTES = 32
 
 /** Returns a negative number if `one` is due before `other`. */

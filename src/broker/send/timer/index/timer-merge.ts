@@ -24,10 +24,7 @@ export async function mergeRuns(parts: {
   from: TimerPosition
   /** Name of the new run. */
   to: string
-  /**
-   * Returns the entry to write; undefined leaves it out. Must not change the order. Default: all
-   * entries unchanged.
-   */
+  /** Returns the entry to write; undefined leaves it out. Must not change the order. Default: all entries unchanged. */
   pick?: (entry: TimerEntry) => TimerEntry | undefined
   pause: () => Promise<void>
 }): Promise<TimerRun> {

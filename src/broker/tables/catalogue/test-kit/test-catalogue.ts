@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Disk } from '../../../../base/host.ts'
-import { withTimeout } from '../../../../base/with-timeout.ts'
 import { CATALOGUE_FEATURE } from '../../../../base/release.ts'
+import { withTimeout } from '../../../../base/with-timeout.ts'
 import { ModuleFixture } from '../../../../modules/test-kit/module-fixture.ts'
 import { testHost } from '../../../test-kit/broker-fixture.ts'
 import { CatalogueApplier } from '../catalogue-applier.ts'

@@ -3,10 +3,10 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { type InputOf, oneOf, optional, required, text } from '../../../../admin/option.ts'
 import { type Verb, verb } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
+import { tableOption } from './table-option.ts'
 import { askHosts, needs, vhostOptions } from './vhost-calls.ts'
 import { createItem, deleteItem } from './vhost-changes.ts'
 import { listOptions, pageTable } from './vhost-rows.ts'
-import { tableOption } from './table-option.ts'
 
 const options = {
   exchange: required('exchange', 'the exchange from which messages come'),

@@ -2,11 +2,11 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { flag, required, text, textOr } from '../../../../admin/option.ts'
 import { record, type Verb, verb } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
+import { messageOptions, publish } from './publishing.ts'
+import { tableOption } from './table-option.ts'
 import { askHosts, needs, vhostOptions } from './vhost-calls.ts'
 import { createItem, deleteItem } from './vhost-changes.ts'
 import { listOptions, pageTable, rowOf } from './vhost-rows.ts'
-import { messageOptions, publish } from './publishing.ts'
-import { tableOption } from './table-option.ts'
 
 const exchange = required('exchange', 'name of the exchange')
 const exchangeVerbDefaults = { needs, positional: ['exchange'] } as const

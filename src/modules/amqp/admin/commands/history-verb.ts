@@ -1,7 +1,6 @@
 import { required } from '../../../../admin/option.ts'
 import { trendOutput, trendRange, trendsAt, trendTexts } from '../../../../admin/reports/trend-output.ts'
-import type { Verb } from '../../../../admin/verb.ts'
-import { verb } from '../../../../admin/verb.ts'
+import { type Verb, verb } from '../../../../admin/verb.ts'
 import { newestFirst } from '../../../../admin/verb-specs.ts'
 import { amqpCalls } from '../calls.ts'
 import { hostsAddress, vhostOptions } from './vhost-calls.ts'

@@ -1,8 +1,8 @@
 import { type InputOf, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, vhostOptions } from './vhost-calls.ts'
 import { tableOption } from './table-option.ts'
+import { askHosts, vhostOptions } from './vhost-calls.ts'
 
 export const messageOptions = {
   body: required('text', 'body of the message'),

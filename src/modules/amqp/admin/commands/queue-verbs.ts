@@ -15,12 +15,12 @@ import {
   type VhostPage,
 } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostsAddress, needs, vhostOptions } from './vhost-calls.ts'
-import { createItem, deleteItem, requestDeletion } from './vhost-changes.ts'
-import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './vhost-rows.ts'
 import { messageOptions, publish } from './publishing.ts'
 import { moveQueue } from './queue-move.ts'
 import { tableOption } from './table-option.ts'
+import { askHosts, hostsAddress, needs, vhostOptions } from './vhost-calls.ts'
+import { createItem, deleteItem, requestDeletion } from './vhost-changes.ts'
+import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './vhost-rows.ts'
 
 const queue = required('queue', 'name of the queue')
 const queueVerbDefaults = { needs, positional: ['queue'] } as const

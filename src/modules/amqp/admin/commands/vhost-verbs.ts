@@ -4,9 +4,9 @@ import { type Verb, verb } from '../../../../admin/verb.ts'
 import { amqpCalls } from '../calls.ts'
 import { brokerOptions, needs } from './vhost-calls.ts'
 import { createItem, deleteItem } from './vhost-changes.ts'
-import { listOptions, pageTable } from './vhost-rows.ts'
 import { listVhosts } from './vhost-list.ts'
 import { chooseRequestTarget } from './vhost-request-target.ts'
+import { listOptions, pageTable } from './vhost-rows.ts'
 
 const vhost = required('vhost', 'name of the virtual host')
 

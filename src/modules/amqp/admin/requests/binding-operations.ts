@@ -1,8 +1,8 @@
 import type { Request } from '../../../../protocol/frame/request.ts'
 import type { Binding } from '../../model/types/definitions.ts'
+import type { VhostOperations } from './admin-request.ts'
 import { exchangeOf, readEnumField, readShortString, tableOf } from './vhost-fields.ts'
 import { requestedPage } from './vhost-page.ts'
-import type { VhostOperations } from './admin-request.ts'
 
 export const bindingOperations: VhostOperations<
   'TERN_LIST_BINDINGS' | 'TERN_CREATE_BINDING' | 'TERN_DELETE_BINDING'

@@ -1,9 +1,9 @@
 import type { ExchangeDefinition } from '../../model/types/definitions.ts'
 import { DEFAULT_EXCHANGE } from '../../model/types/vhost-reports.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
+import type { VhostOperations } from './admin-request.ts'
 import { exchangeOf, nameOf, tableOf } from './vhost-fields.ts'
 import { requestedPage } from './vhost-page.ts'
-import type { VhostOperations } from './admin-request.ts'
 
 type RequestName = 'TERN_LIST_EXCHANGES' | `TERN_${'GET' | 'CREATE' | 'DELETE'}_EXCHANGE`
 

@@ -1,18 +1,18 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { publishOne } from '../../model/access/vhost-publish.ts'
+import type { MessageProperties } from '../../model/types/message-format.ts'
+import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../model/types/outcome.ts'
 import {
   type BrowsedMessage,
   DEFAULT_EXCHANGE,
   PAGE_BYTES_MAX,
   type VhostPage,
 } from '../../model/types/vhost-reports.ts'
-import type { MessageProperties } from '../../model/types/message-format.ts'
-import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../model/types/outcome.ts'
+import type { VhostOperations } from './admin-request.ts'
+import { contentOf, shownBytesOf } from './message-content.ts'
 import { exchangeOf, nameOf, readCount, readShortString, tableOf } from './vhost-fields.ts'
 import { rangeOf } from './vhost-page.ts'
-import { contentOf, shownBytesOf } from './message-content.ts'
-import type { VhostOperations } from './admin-request.ts'
 
 const PERSISTENT = 2
 

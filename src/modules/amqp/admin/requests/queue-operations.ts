@@ -8,9 +8,9 @@ import { amountsOf } from '../../model/queue-census.ts'
 import { OPERATOR } from '../../model/types/clients.ts'
 import { QUEUE_ORDERS } from '../../model/types/vhost-reports.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
+import type { VhostOperations } from './admin-request.ts'
 import { nameOf, queueTypeOf, readCount, readEnumField, tableOf } from './vhost-fields.ts'
 import { requestedPage } from './vhost-page.ts'
-import type { VhostOperations } from './admin-request.ts'
 
 type RequestName =
   | 'TERN_LIST_QUEUES'

@@ -3,8 +3,8 @@ import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { checkedTable } from '../../model/rules/value-checks.ts'
 import { QUEUE_TYPES, type QueueType } from '../../model/types/definitions.ts'
-import { DEFAULT_EXCHANGE } from '../../model/types/vhost-reports.ts'
 import type { Table, Value } from '../../model/types/table.ts'
+import { DEFAULT_EXCHANGE } from '../../model/types/vhost-reports.ts'
 
 /** The longest name or routing key that AMQP can encode (a short string). */
 const SHORT_BYTES_MAX = 255

@@ -1,9 +1,9 @@
 import type { Broker } from '../../../../broker/broker.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import type { VhostLocation } from '../../model/types/vhost-reports.ts'
+import type { AdminRequest, VhostOperations } from './admin-request.ts'
 import { nameOf, queueTypeOf, readShortString } from './vhost-fields.ts'
 import { requestedPage } from './vhost-page.ts'
-import type { AdminRequest, VhostOperations } from './admin-request.ts'
 
 export const vhostOperations: VhostOperations<
   'TERN_LIST_VHOSTS' | 'TERN_LOCATE_VHOST' | 'TERN_CREATE_VHOST' | 'TERN_DELETE_VHOST'

@@ -3,12 +3,12 @@ import type { AdminRequests } from '../../../contract/management.ts'
 import { queueCensus } from '../../model/queue-census.ts'
 import type { QueueReport } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
+import { AdminRequest, type VhostOperation } from './admin-request.ts'
 import { bindingOperations } from './binding-operations.ts'
 import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
 import { queueOperations } from './queue-operations.ts'
 import { vhostOperations } from './vhost-operations.ts'
-import { AdminRequest, type VhostOperation } from './admin-request.ts'
 
 type RequestName = keyof typeof amqpCalls
 

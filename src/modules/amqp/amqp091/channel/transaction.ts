@@ -1,9 +1,9 @@
 import type { ConnectionCharge } from '../../../../base/heap-budget.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
-import { TRANSACTION_BYTES_MAX } from '../../model/vhost-publisher.ts'
 import type { RouteFinder } from '../../model/route-finder.ts'
 import { invalidRequest } from '../../model/types/vhost-error.ts'
+import { TRANSACTION_BYTES_MAX } from '../../model/vhost-publisher.ts'
 
 /** The estimated object overhead of a buffered message or method. */
 export const BUFFERED_ITEM_BYTES = 256

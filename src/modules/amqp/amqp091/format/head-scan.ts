@@ -2,8 +2,8 @@ import { NO_KEYS, type QueueMessage } from '../../../../broker/queues/model/queu
 import { DecodedTextCache, equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import { REPLY_QUEUE } from '../../model/direct-replies.ts'
 import { TEN_YEARS_MS } from '../../model/rules/settings.ts'
-import { invalidRequest } from '../../model/types/vhost-error.ts'
 import { isList, type Value } from '../../model/types/table.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import { readValue, skipValue } from '../codec/field-table.ts'
 import {
   type HeadChanges,

@@ -1,5 +1,5 @@
-import { invalidRequest } from '../../model/types/vhost-error.ts'
 import { REFUSED, syncNeedOf } from '../../model/types/outcome.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import type { Channel } from '../channel/channel.ts'
 import { Confirms } from '../channel/confirms.ts'
 import { Transaction } from '../channel/transaction.ts'

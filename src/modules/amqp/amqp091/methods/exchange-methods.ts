@@ -1,5 +1,5 @@
-import { refuseDefaultExchange } from '../../model/vhost-exchanges.ts'
 import type { Binding } from '../../model/types/definitions.ts'
+import { refuseDefaultExchange } from '../../model/vhost-exchanges.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
 import { type HandlerResult, type Handlers, reply, runAfter, withoutLineBreaks } from './handler.ts'

@@ -12,8 +12,8 @@ import {
   readBodySize,
 } from '../codec/frames.ts'
 import { type Fields, type Method, type MethodName, methodFrame, readMethod } from '../codec/methods.ts'
-import { entryStart } from './message-batch.ts'
 import { holdingQueueFrames, readEntryStart } from './holding-queue-message.ts'
+import { entryStart } from './message-batch.ts'
 
 const REPLY_MS_MAX = 60_000
 

@@ -1,15 +1,15 @@
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
-import type { UnackedMessages } from '../../jms/client/unacked-messages.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
+import type { UnackedMessages } from '../../jms/client/unacked-messages.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import type { FrameWriter } from '../codec/frames.ts'
 import type { Reader } from '../codec/reader.ts'
 import type { IgnoredRequestLogger } from './attach.ts'
-import type { ReplyToken } from './receipts.ts'
 import type { FrameOutput } from './frame-output.ts'
+import type { ReplyToken } from './receipts.ts'
 
 /** The session's incoming window. It is huge, because the socket and memory budget already limit the input. */
 export const SESSION_WINDOW = 0x3fff_ffff

@@ -9,8 +9,8 @@ import { addressOf, destinationOf, KIND_CAPABILITIES, rabbitAddressOf } from '..
 import { type Attach, type Terminus, VOLATILE_QUEUE } from './attach.ts'
 import type { Channel } from './channel.ts'
 import { writeError } from './conditions.ts'
-import type { ReplyToken } from './receipts.ts'
 import type { FrameOutput } from './frame-output.ts'
+import type { ReplyToken } from './receipts.ts'
 
 /** Matches deprecated or malformed RabbitMQ addresses. As plain queue names, they would swallow messages. */
 const OLD_ADDRESS = /^\/(queues|exchanges?|amq\/queue|topic)\//

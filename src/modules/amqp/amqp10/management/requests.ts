@@ -10,8 +10,8 @@ import { VhostDeclarations } from '../../model/access/vhost-declarations.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import { unescaped } from '../../model/jms-message/address.ts'
 import type { Binding } from '../../model/types/definitions.ts'
-import { invalidRequest } from '../../model/types/vhost-error.ts'
 import { isTable, NO_FIELDS, type Table, textOf, type Value } from '../../model/types/table.ts'
+import { invalidRequest } from '../../model/types/vhost-error.ts'
 import { type GivenRequest, type Response, typedOf } from './messages.ts'
 
 const STATUSES: Readonly<Partial<Record<Reason, number>>> = {

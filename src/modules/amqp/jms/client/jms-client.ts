@@ -8,13 +8,13 @@ import { isScheduler } from '../model/delay.ts'
 import { compositeProperties } from '../model/originals.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumeRequest, ConsumerSink, SendRequest, Verdict } from '../model/requests.ts'
-import { OrderedReplies } from './ordered-replies.ts'
 import { bindingOf } from './destinations.ts'
-import { VhostSession } from './vhost-session.ts'
 import { JmsConsumer } from './jms-consumer.ts'
+import { OrderedReplies } from './ordered-replies.ts'
 import { SchedulerRequest } from './scheduler.ts'
 import { Sender } from './sender.ts'
 import { copyOf, Transaction } from './transaction.ts'
+import { VhostSession } from './vhost-session.ts'
 
 /** The range of delays before a retry. The maximum is short, because a quota may be raised meanwhile. */
 const PAUSE_MS = { min: 5, max: 500 } as const

@@ -17,9 +17,9 @@ import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumeRequest, ConsumerSink, DeliveryInfo, LastSeenDelivery } from '../model/requests.ts'
 import { bindingOf, type Destinations } from './destinations.ts'
-import { type UnackedLimit, UnackedMessages } from './unacked-messages.ts'
 import { QueueReader, type ReaderOwner } from './queue-reader.ts'
 import type { Subscriptions } from './subscriptions.ts'
+import { type UnackedLimit, UnackedMessages } from './unacked-messages.ts'
 
 /** The estimated size of a `QueueReader`, for the memory budget. */
 const READER_BYTES = 1024

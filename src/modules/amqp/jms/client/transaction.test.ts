@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConnectionCharge, HeapBudget } from '../../../../base/heap-budget.ts'
-import { UnackedLimit, UnackedMessages } from './unacked-messages.ts'
 import { Transaction } from './transaction.ts'
+import { UnackedLimit, UnackedMessages } from './unacked-messages.ts'
 
 describe('Transaction', () => {
   it('counts and limits its acknowledgements', () => {

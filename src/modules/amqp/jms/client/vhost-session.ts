@@ -14,10 +14,10 @@ import type { ClientPeer, JmsParts } from '../model/parts.ts'
 import { Refusal, refusalOf } from '../model/refusal.ts'
 import type { DeliveryInfo, HandshakeInfo } from '../model/requests.ts'
 import { Destinations } from './destinations.ts'
-import { UnackedLimit } from './unacked-messages.ts'
 import type { ConsumerOwner, JmsConsumer } from './jms-consumer.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { Transaction } from './transaction.ts'
+import { UnackedLimit } from './unacked-messages.ts'
 
 /** Client-supplied texts are cut to this length, because the list of all clients must fit into one frame. */
 const SHOWN_LENGTH = 255

@@ -1,8 +1,8 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import type { DeleteConditions } from '../vhost-queues.ts'
 import type { Actor } from '../types/clients.ts'
 import type { Binding, ExchangeDefinition, QueueDefinition } from '../types/definitions.ts'
 import { textOf } from '../types/table.ts'
+import type { DeleteConditions } from '../vhost-queues.ts'
 import { subjectOf, type VhostPermit } from './vhost-permit.ts'
 
 /** Changes queues, exchanges and bindings for a client, with permission checks and audit entries. */

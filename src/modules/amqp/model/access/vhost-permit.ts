@@ -4,9 +4,9 @@ import { VHOST_ACTIONS, type VhostAction } from '../../../../auth/vhost-grants.t
 import { destinationAt, isTemporary } from '../jms-message/destination.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
+import type { Table } from '../types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
-import type { Table } from '../types/table.ts'
 import type { VirtualHost } from '../virtual-host.ts'
 
 /** The argument by which a queue or an exchange forwards messages to another exchange. */

@@ -8,8 +8,8 @@ import {
   type VhostEntry,
   type VhostSettings,
 } from '../../../../protocol/catalogue/vhosts.ts'
-import { DEFAULT_SETTINGS } from '../vhost-state.ts'
 import { invalidRequest } from '../types/vhost-error.ts'
+import { DEFAULT_SETTINGS } from '../vhost-state.ts'
 import { type DirectoryParts, VhostSection } from './vhost-section.ts'
 
 /** Limits the definitions that move with a virtual host, because every broker keeps them in memory. */

@@ -1,7 +1,7 @@
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { encodingOf, type JmsHead } from '../jms-message/content.ts'
-import { plainBodyOf } from '../jms-message/plain-body.ts'
 import type { JmsValue } from '../jms-message/jms-value.ts'
+import { plainBodyOf } from '../jms-message/plain-body.ts'
 import type { JmsFormat } from '../types/jms-format.ts'
 import { DEFAULT_FORMAT, type MessageFormat } from '../types/message-format.ts'
 import { FittingHeaders, HEADERS_BYTES_MAX } from './head-limits.ts'

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
 import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
-import { compileSelector } from './selector.ts'
 import { JavaNumber, type JmsValue } from './jms-value.ts'
+import { compileSelector } from './selector.ts'
 
 const PROPERTIES = {
   n: new JavaNumber('int', 7),

@@ -3,8 +3,8 @@ import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { BindingRow } from '../types/change.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
 import { type Table, tableOf } from '../types/table.ts'
-import { itemsOf, type SmallSet, sizeOf, withItem, withoutItem } from './small-set.ts'
 import { filterOf, type LinkFilter } from './link-filter.ts'
+import { itemsOf, type SmallSet, sizeOf, withItem, withoutItem } from './small-set.ts'
 import { hasWildcard, TopicTrie } from './topic-trie.ts'
 
 /** If a deleted queue or exchange has more bindings than this, they are freed in the background. */

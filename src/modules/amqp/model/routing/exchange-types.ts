@@ -1,6 +1,6 @@
 import { DELAYED_TYPE, type ExchangeDefinition } from '../types/definitions.ts'
-import { invalidRequest } from '../types/vhost-error.ts'
 import type { Value } from '../types/table.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import type { Source } from './binding-graph.ts'
 import type { ExchangeType, RoutingPass } from './exchange-type.ts'
 import { HASH_EXCHANGE } from './hash-exchange.ts'

@@ -1,6 +1,6 @@
-import { invalidRequest } from '../types/vhost-error.ts'
 import type { MessageProperties } from '../types/message-format.ts'
 import { fieldOf, type Table, textOf, type Value } from '../types/table.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import type { Link } from './binding-graph.ts'
 import type { ExchangeType, RoutingPass } from './exchange-type.ts'
 import { itemsOf } from './small-set.ts'

@@ -1,9 +1,9 @@
 import { typeOf } from '../rules/value-checks.ts'
-import { invalidRequest } from '../types/vhost-error.ts'
 import { fieldOf, isEqual, type Table, textOf } from '../types/table.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import type { ExchangeType } from './exchange-type.ts'
-import { itemsOf } from './small-set.ts'
 import { FILTER_ARGUMENTS } from './link-filter.ts'
+import { itemsOf } from './small-set.ts'
 
 export const HEADERS_EXCHANGE: ExchangeType = {
   checkBinding({ arguments: { 'x-match': mode = 'all' } }) {

@@ -2,9 +2,9 @@ import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../jms-message/content.ts'
 import { compileSelector, type Selector } from '../jms-message/selector.ts'
-import { invalidRequest } from '../types/vhost-error.ts'
 import { NO_LOCAL_ARGUMENT, SELECTOR_ARGUMENT } from '../types/jms-format.ts'
 import type { Table, Value } from '../types/table.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 
 export const FILTER_ARGUMENTS: readonly string[] = [SELECTOR_ARGUMENT, NO_LOCAL_ARGUMENT]
 

@@ -1,7 +1,7 @@
 import type { QueueShape } from '../../../../broker/queues/model/queue.ts'
 import { QUEUE_TYPES, type QueueDefinition, type QueueType } from '../types/definitions.ts'
-import { invalidRequest } from '../types/vhost-error.ts'
 import { type Table, tableOf } from '../types/table.ts'
+import { invalidRequest } from '../types/vhost-error.ts'
 import { isSettingOf, SETTINGS, settingOfArgument } from './settings.ts'
 import { checkArgument, checkEquivalent, checkExchangeArgument, integer } from './value-checks.ts'
 

@@ -1,5 +1,5 @@
-import { HostError, invalidRequest } from '../types/vhost-error.ts'
 import { isEqual, isList, isTable, type Table, textOf, type Value } from '../types/table.ts'
+import { HostError, invalidRequest } from '../types/vhost-error.ts'
 
 const NAME_BYTES_MAX = 255
 const DEPTH_MAX = 16

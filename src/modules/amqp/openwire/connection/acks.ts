@@ -1,5 +1,5 @@
-import type { UnackedMessages } from '../../jms/client/unacked-messages.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
+import type { UnackedMessages } from '../../jms/client/unacked-messages.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
 import { JMS_RETURNS_MAX } from '../../model/rules/jms-rules.ts'

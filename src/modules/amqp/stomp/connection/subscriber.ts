@@ -16,8 +16,8 @@ import { lineOf, unescaped } from '../codec/headers.ts'
 import { AMQP_ID, convertedLines, stompFormat, storedLines } from '../codec/stomp-format.ts'
 import type { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
-import type { SubscribeRequest } from './subscribe-headers.ts'
 import type { Client } from './parts.ts'
+import type { SubscribeRequest } from './subscribe-headers.ts'
 
 interface Owner {
   readonly client: Client

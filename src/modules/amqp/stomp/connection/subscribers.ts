@@ -6,8 +6,8 @@ import type { StompWriter } from '../codec/frame-writer.ts'
 import { type Headers, required } from '../codec/headers.ts'
 import { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
-import { ignoredHeadersIn, readSubscribe, removedBy, type SubscribeRequest } from './subscribe-headers.ts'
 import { type Client, entryBytes } from './parts.ts'
+import { ignoredHeadersIn, readSubscribe, removedBy, type SubscribeRequest } from './subscribe-headers.ts'
 import { Subscriber } from './subscriber.ts'
 
 /** The subscriptions of a connection, and their acknowledgements. */

@@ -6,8 +6,8 @@ import type { OutboxBatch } from '../../../../protocol/peer/copy-calls.ts'
 import { contentIn } from '../records/stored-records.ts'
 import type { OutboxReceipt } from '../types/other-groups.ts'
 import type { GroupParts } from './group-parts.ts'
-import { UnjournaledInbox } from './unjournaled-inbox.ts'
 import { completeReceipt, newCopies, type RecordCopy } from './receipts.ts'
+import { UnjournaledInbox } from './unjournaled-inbox.ts'
 
 /**
  * Stores each record from another group's outbox exactly once. It writes a receipt with the planned offsets, the

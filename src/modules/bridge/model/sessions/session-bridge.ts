@@ -3,9 +3,8 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import { isShort } from '../../../amqp/model/formats/head-limits.ts'
 import type { BindingFilter, RouteFinder } from '../../../amqp/model/route-finder.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
-import { type Route, recordBytesMax } from '../../../amqp/model/types/vhost-extension.ts'
 import { DEMAND_SHIFT, NEEDS_SYNC, REFUSED, ROUTED } from '../../../amqp/model/types/outcome.ts'
-import type { ProtocolBridge, Sender } from '../../../mqtt/model/types/protocol-bridge.ts'
+import { type Route, recordBytesMax } from '../../../amqp/model/types/vhost-extension.ts'
 import {
   type BridgePermit,
   nameOfRoutingKey,
@@ -14,6 +13,7 @@ import {
 } from '../../../mqtt/model/types/foreign.ts'
 import { firstLevelOf, matches, SESSION_FORMAT, withoutSharePrefix } from '../../../mqtt/model/types/names.ts'
 import type { Qos } from '../../../mqtt/model/types/options.ts'
+import type { ProtocolBridge, Sender } from '../../../mqtt/model/types/protocol-bridge.ts'
 import type { TopicMapping } from '../../../mqtt/model/types/topic-mappings.ts'
 import type { TopicExchange } from '../feeds/topic-exchange.ts'
 import type { FeedConsumer, TopicFeeds } from '../feeds/topic-feeds.ts'

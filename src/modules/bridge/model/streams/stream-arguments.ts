@@ -1,8 +1,8 @@
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
-import { invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
 import { isList, type Table, Timestamp, textOf, type Value } from '../../../amqp/model/types/table.ts'
-import type { RetentionLimits } from '../topics/vhost-topics.ts'
+import { invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
 import type { TailStart } from '../topics/topic-tail.ts'
+import type { RetentionLimits } from '../topics/vhost-topics.ts'
 
 export const OFFSET_FIELD = 'x-stream-offset'
 

@@ -5,11 +5,11 @@ import type { Receiver, Subscription } from '../../../../broker/queues/model/rec
 import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
 import { declarationOf } from '../../../amqp/model/rules/queue-arguments.ts'
 import type { ConsumerOptions } from '../../../amqp/model/types/clients.ts'
+import type { Table } from '../../../amqp/model/types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../../../amqp/model/types/vhost-error.ts'
 import type { Route, Streams } from '../../../amqp/model/types/vhost-extension.ts'
-import type { Table } from '../../../amqp/model/types/table.ts'
-import { privateStreamTopicOf, streamTopicOf } from '../topics/vhost-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
+import { privateStreamTopicOf, streamTopicOf } from '../topics/vhost-topics.ts'
 import { retentionLimitsOf } from './stream-arguments.ts'
 import { type Stream, StreamConsumer } from './stream-consumer.ts'
 

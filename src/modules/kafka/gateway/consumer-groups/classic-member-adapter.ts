@@ -23,9 +23,9 @@ import {
   type SyncResult,
 } from '../groups/group-requests.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription, savedMember } from './consumer-member.ts'
+import type { ConsumerMemberSet } from './consumer-member-set.ts'
 import { filtered, type Partitions, partitionsFrom } from './partition-sets.ts'
 import type { ConsumerGroupOwner, Reconciler, SavedGroup } from './reconciler.ts'
-import type { ConsumerMemberSet } from './consumer-member-set.ts'
 
 /** The name of the Kafka Streams assignor, whose members need more than a partition list as their assignment. */
 const STREAMS_ASSIGNOR = 'stream'

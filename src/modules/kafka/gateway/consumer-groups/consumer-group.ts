@@ -4,9 +4,9 @@ import type { CoordinatedGroup } from '../groups/coordinated-group.ts'
 import type { CommitClaim, GenerationClaim, GroupError, MemberIdentity } from '../groups/group-requests.ts'
 import { ClassicMemberAdapter } from './classic-member-adapter.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription } from './consumer-member.ts'
+import type { ConsumerMemberSet } from './consumer-member-set.ts'
 import { areSame, NO_PARTITIONS, type Partitions, without } from './partition-sets.ts'
 import { type ConsumerGroupOwner, Reconciler, type SavedGroup } from './reconciler.ts'
-import type { ConsumerMemberSet } from './consumer-member-set.ts'
 
 /** Special member epochs in heartbeats. A static member leaves with `AWAY` if it will return. */
 export const Epoch = { JOIN: 0, LEAVE: -1, AWAY: -2 } as const

@@ -11,6 +11,7 @@ import {
   type Subscription,
   savedMember,
 } from './consumer-member.ts'
+import { ConsumerMemberSet } from './consumer-member-set.ts'
 import {
   areSame,
   filtered,
@@ -21,7 +22,6 @@ import {
   without,
 } from './partition-sets.ts'
 import { assignRanges } from './range-assignor.ts'
-import { ConsumerMemberSet } from './consumer-member-set.ts'
 import { assignUniformly } from './uniform-assignor.ts'
 
 export const ASSIGNORS = { uniform: assignUniformly, range: assignRanges } as const satisfies Record<

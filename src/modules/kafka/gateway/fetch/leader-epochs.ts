@@ -1,5 +1,5 @@
-import { whenLoaded } from '../../../../base/not-loaded.ts'
 import { mapConcurrently } from '../../../../base/map-concurrently.ts'
+import { whenLoaded } from '../../../../base/not-loaded.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { queueEndAt } from '../../../../broker/topics/offsets/log-epochs.ts'

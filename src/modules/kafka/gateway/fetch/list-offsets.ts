@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
-import { whenLoaded } from '../../../../base/not-loaded.ts'
 import { mapConcurrently } from '../../../../base/map-concurrently.ts'
+import { whenLoaded } from '../../../../base/not-loaded.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { SearchOwner } from '../../../../broker/topics/view/time-scan.ts'

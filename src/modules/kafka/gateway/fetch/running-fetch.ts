@@ -15,9 +15,9 @@ import {
   type RequestedPartition,
   type TopicReference,
 } from './fetch-api.ts'
+import { FetchReader, type FetchReaderParts } from './fetch-reader.ts'
 import type { FetchSession } from './fetch-session.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
-import { FetchReader, type FetchReaderParts } from './fetch-reader.ts'
 import { epochErrorOf } from './leader-epochs.ts'
 import { isTopicReadable, partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 import type { SessionPartition } from './session-partition.ts'

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Connection, ConnectionEvents, Endpoint } from '../../../../base/host.ts'
-import { withTimeout } from '../../../../base/with-timeout.ts'
 import { remoteOf } from '../../../../base/peer.ts'
+import { withTimeout } from '../../../../base/with-timeout.ts'
 import type { ForwardedKafkaCall } from '../../../../protocol/model/forwarded-kafka-call.ts'
 import { PEER_LIMITS } from '../../../../transport/peer-link.ts'
 import { KafkaConnection, type RequestSink } from '../kafka-connection.ts'

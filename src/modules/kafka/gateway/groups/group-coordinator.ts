@@ -11,11 +11,11 @@ import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
 import { FIND_GROUP, type GroupPresence, hasConsumers } from './group-presence.ts'
 import type { CommitClaim, GenerationClaim, GroupError } from './group-requests.ts'
-import { warnOfRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 import { type GroupKind, LiveGroup } from './live-group.ts'
 import { MemberListPublisher } from './member-list-publisher.ts'
 import { OwnerLinks } from './owner-links.ts'
 import { RemoteMembers } from './remote-members.ts'
+import { warnOfRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 import { UnusedGroups } from './unused-groups.ts'
 
 const MIB = 1024 * 1024

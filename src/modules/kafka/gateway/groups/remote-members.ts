@@ -1,11 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { GroupMember } from './coordinated-group.ts'
-import { warnOfRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 import { ListedMembers, type MemberParts } from './listed-members.ts'
 import { type MemberListUpdate, RENEW_MEMBERS, RENEWAL_MS, REPLACE_MEMBERS } from './member-list-publisher.ts'
 import { adoptGroup } from './owned-offsets.ts'
 import type { OwnerLinks } from './owner-links.ts'
+import { warnOfRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 
 /** A remote member list is kept for its longest session timeout after its last renewal, but at least this long. */
 const KEPT_MS_MIN = 10_000

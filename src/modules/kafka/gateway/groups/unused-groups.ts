@@ -9,9 +9,9 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, string, struct, type ValueOf } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { countRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 import type { OwnerLinks } from './owner-links.ts'
 import { defineOwnerRequest } from './owner-requests.ts'
+import { countRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 
 /** Kafka's offsets.retention.check.interval.ms. */
 export const UNUSED_CHECK_MS = 600_000

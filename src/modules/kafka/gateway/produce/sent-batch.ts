@@ -6,8 +6,7 @@ import type { SlaveQuorum } from '../../../../broker/topics/replication/confirma
 import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { RecordBatch } from '../records/record-batch.ts'
-import type { ErrorFields } from '../refusal.ts'
-import { errorFieldsOf } from '../refusal.ts'
+import { type ErrorFields, errorFieldsOf } from '../refusal.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 
 /** Maximum length of a valid topic name. */

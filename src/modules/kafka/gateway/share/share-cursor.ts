@@ -1,5 +1,4 @@
 import { Cursor } from '../../../../broker/queues/delivery/cursor.ts'
-import { IdSet } from '../../../../broker/queues/model/id-set.ts'
 import {
   countOf,
   type IdRanges,
@@ -8,6 +7,7 @@ import {
   subtractRanges,
   unionOf,
 } from '../../../../broker/queues/model/id-ranges.ts'
+import { IdSet } from '../../../../broker/queues/model/id-set.ts'
 import type { ShareProgress } from '../../model/share-states.ts'
 
 /** A member's acknowledgements, as offset ranges by outcome. No offset is in two of them. */

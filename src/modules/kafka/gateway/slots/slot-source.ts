@@ -3,7 +3,12 @@ import type { Timer } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import { NO_OWNER, SLOTS } from '../../../../protocol/catalogue/slots.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
-import { PROBE_SOURCE, READ_SLOT_STATE, type SlotStatePage, type SlotStateRequest } from './slot-state-call.ts'
+import {
+  PROBE_SOURCE,
+  READ_SLOT_STATE,
+  type SlotStatePage,
+  type SlotStateRequest,
+} from './slot-state-call.ts'
 import { idsIn, type Row, type SlotStore } from './slot-store.ts'
 
 /** A slot move is cancelled if its target requests no page for this long. */

@@ -6,9 +6,9 @@ import { txnOffsetCommit } from './commit-offsets.ts'
 import { TransactionCoordinator } from './coordinator.ts'
 import { describeProducers } from './describe-producers.ts'
 import { endTxn } from './end-transaction.ts'
+import { serveForwardedOffsets } from './forwarded-offsets.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { describeTransactions, listTransactions } from './list-transactions.ts'
-import { serveForwardedOffsets } from './forwarded-offsets.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 
 /** Creates the handlers for producer ids and transactions. */

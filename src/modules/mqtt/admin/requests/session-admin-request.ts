@@ -7,8 +7,8 @@ import type { AdminParts } from '../../../contract/management.ts'
 import { DeviceGate } from '../../model/devices/device-gate.ts'
 import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
-import type { Sender } from '../../model/types/protocol-bridge.ts'
 import { PERMIT_ALL } from '../../model/types/permit.ts'
+import type { Sender } from '../../model/types/protocol-bridge.ts'
 
 /** The handlers of MQTT admin requests, by request name. Each returns its response body. */
 export type SessionOperations<Name extends string> = Readonly<

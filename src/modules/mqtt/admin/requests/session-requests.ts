@@ -5,8 +5,8 @@ import { sessionsReport } from '../../model/session-census.ts'
 import { deviceCalls, sessionCalls } from '../calls.ts'
 import { deviceHandlers } from './device-requests.ts'
 import { messageOperations } from './message-operations.ts'
-import { sessionOperations } from './session-operations.ts'
 import { SessionAdminRequest, type SessionOperations } from './session-admin-request.ts'
+import { sessionOperations } from './session-operations.ts'
 import { Tails } from './tails.ts'
 
 export const mqttRequests: AdminRequests = {

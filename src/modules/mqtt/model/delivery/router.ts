@@ -4,9 +4,9 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import { type Route, type Session, Share, type Subscriber, type Subscription } from '../state/session.ts'
 import { applySubscriptionOptions, NO_LOCAL, qosOf } from '../types/options.ts'
 import type { DropReason } from '../types/reports.ts'
+import type { DeliveryParts } from './delivery-parts.ts'
 import { MessageCopies } from './message-copies.ts'
 import type { SharedSubscription } from './shared-subscription.ts'
-import type { DeliveryParts } from './delivery-parts.ts'
 
 /** A socket takes this much at once. Larger copies stay in memory, so only some are sent directly; the rest queue. */
 const SMALL_BYTES = 16 * 1024

@@ -4,9 +4,9 @@ import type { Scope } from '../../../../base/scope.ts'
 import type { TimingWheel } from '../../../../base/timing-wheel.ts'
 import type { QueueShape } from '../../../../broker/queues/model/queue.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
-import type { ProtocolBridge } from '../types/protocol-bridge.ts'
 import type { SessionLimits } from '../types/limits.ts'
 import type { ClientIdentity, SessionPermit } from '../types/permit.ts'
+import type { ProtocolBridge } from '../types/protocol-bridge.ts'
 import type { SessionTotals } from '../types/reports.ts'
 
 /** The kind codes of MQTT's state in the journal. Each value is a JSON array; one with only the key is a deletion. */

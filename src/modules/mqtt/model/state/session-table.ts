@@ -1,7 +1,7 @@
 import { ShardedMap } from '../../../../base/sharded-map.ts'
-import { SubscriptionIndex } from './subscription-index.ts'
 import { type BaseParts, JOURNAL_KINDS, QUEUE_NAMESPACES } from './parts.ts'
 import { Session, type Subscription } from './session.ts'
+import { SubscriptionIndex } from './subscription-index.ts'
 
 /** The estimated memory of a session, including its queue. */
 export const SESSION_BYTES = 480

@@ -12,10 +12,8 @@ import {
   splitCommaList,
   text,
 } from '../../../../admin/option.ts'
-import type { UrlImport } from '../../../../admin/rabbitmq-links.ts'
-import { rabbitmqOptions } from '../../../../admin/rabbitmq-links.ts'
-import type { Output } from '../../../../admin/verb.ts'
-import { type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+import { rabbitmqOptions, type UrlImport } from '../../../../admin/rabbitmq-links.ts'
+import { type Output, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import type { NameKind } from '../../../../protocol/model/dialect.ts'

@@ -7,9 +7,9 @@ import { PropertyName } from '../../../../protocol/message/message-properties.ts
 import { PROPERTIES_BYTES_MAX } from '../../../../protocol/message/record-draft.ts'
 import { isSystemTopic } from '../../../../protocol/model/names.ts'
 import type { ImportJob } from './import-job.ts'
+import { ImportedDelays } from './imported-delays.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import { recallKeyOf, type SourceDelay, type SourceDelays, timerIdOf } from './source-delays.ts'
-import { ImportedDelays } from './imported-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 
 /** Maximum time for which the import waits for the timers that are about to be delivered at the source. */

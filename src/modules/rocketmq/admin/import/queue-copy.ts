@@ -7,10 +7,10 @@ import { isDlqTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { ImportJob } from './import-job.ts'
 import type { SkippedItem } from './import-report.ts'
+import type { ImportedDelays } from './imported-delays.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import type { QueueRange, SourceBroker } from './source-broker.ts'
 import { readBatch } from './source-reader.ts'
-import type { ImportedDelays } from './imported-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 
 const MISMATCH_REASON =

@@ -1,9 +1,9 @@
 import type { BrokerAddress } from '../../../../admin/cluster/cluster.ts'
 import { mapConcurrently, splitIntoRequests } from '../../../../admin/cluster/many-requests.ts'
+import type { BrokerContents } from '../../../../admin/cluster-file/broker-contents.ts'
 import { putTopicsOfGroup } from '../../../../admin/cluster-file/broker-plan.ts'
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
-import type { BrokerContents } from '../../../../admin/cluster-file/broker-contents.ts'
 import {
   type FileTopic,
   hasOtherKafka,

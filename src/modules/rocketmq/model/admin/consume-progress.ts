@@ -18,10 +18,7 @@ import type { QueueMove } from '../../../../protocol/body/offset-moves.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 
-/**
- * Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's
- * Long.MAX_VALUE).
- */
+/** Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's Long.MAX_VALUE). */
 const OFFSET_INFINITE = 9_223_372_036_854_775_807n
 
 /** Progress of a queue that has never had a message. Computing it would search for the queue's folder each time. */

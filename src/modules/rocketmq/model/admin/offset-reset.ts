@@ -12,15 +12,9 @@ import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 export interface ResetRequest {
   readonly group: string
   readonly topic: string
-  /**
-   * Moves the group to the first message stored at this time or later. Negative: to the end of the
-   * queue.
-   */
+  /** Moves the group to the first message stored at this time or later. Negative: to the end of the queue. */
   readonly timestampMs: number
-  /**
-   * Whether the group may also be moved forward. If not, queues with a lower offset are not
-   * changed.
-   */
+  /** Whether the group may also be moved forward. If not, queues with a lower offset are not changed. */
   readonly isForced: boolean
   /** The queue to reset. Negative: all queues. */
   readonly queueId: number

@@ -243,10 +243,7 @@ export class TopicAdmin {
     return [...new Set([...Object.values(SystemTopic), ...own.map(({ name }) => name)])]
   }
 
-  /**
-   * Returns the groups that consume a topic: those with connected consumers, and those with offsets
-   * in it.
-   */
+  /** Returns the groups that consume a topic: those with connected consumers, and those with offsets in it. */
   groupsOf(topic: string): string[] {
     const { clients, offsets } = this.#broker
     return [...new Set([...clients.groupsSubscribedTo(topic), ...offsets.groupsOf(topic)])]

@@ -4,10 +4,7 @@ import { forEachInSteps, runToEnd, type Steps } from '../../../../base/steps.ts'
 import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 
-/**
- * Acknowledgement of messages that one pop received from one queue: an entry in the body of
- * BATCH_ACK_MESSAGE.
- */
+/** Acknowledgement of messages that one pop received from one queue: an entry in the body of BATCH_ACK_MESSAGE. */
 export interface BatchAck {
   readonly consumerGroup: string
   /** The original topic, without a retry topic's prefix. */

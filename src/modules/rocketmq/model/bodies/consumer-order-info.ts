@@ -3,20 +3,14 @@ import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields, readInteger } from '../../../../protocol/json/json-fields.ts'
 import { lazyValues } from '../../../../protocol/json/lazy-json.ts'
 
-/**
- * Messages of a queue that a group has popped in order (RocketMQ's
- * ConsumerOrderInfoManager.OrderInfo).
- */
+/** Messages of a queue that a group has popped in order (RocketMQ's ConsumerOrderInfoManager.OrderInfo). */
 export interface OrderInfo {
   /** Time of the pop, in milliseconds since 1970. */
   readonly popTimeMs: number
   readonly invisibleMs: number
   /** Queue offsets of the messages, ascending. */
   readonly queueOffsets: readonly number[]
-  /**
-   * Time until which a message is invisible, by queue offset, if it differs from `popTimeMs` +
-   * `invisibleMs`.
-   */
+  /** Time until which a message is invisible, by queue offset, if it differs from `popTimeMs` + `invisibleMs`. */
   readonly visibleMs: ReadonlyMap<number, number>
   /** Number of previous deliveries by queue offset, for messages that were delivered before. */
   readonly consumedCounts: ReadonlyMap<number, number>

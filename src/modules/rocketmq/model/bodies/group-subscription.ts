@@ -6,9 +6,7 @@ import {
   subscriptionDataJson,
 } from '../../../../protocol/model/subscription-data.ts'
 
-/**
- * Subscription of a group to a topic: the body of the response to QUERY_SUBSCRIPTION_BY_CONSUMER.
- */
+/** Subscription of a group to a topic: the body of the response to QUERY_SUBSCRIPTION_BY_CONSUMER. */
 export interface GroupSubscription {
   readonly group: string
   readonly topic: string

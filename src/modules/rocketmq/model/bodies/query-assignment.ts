@@ -28,10 +28,7 @@ export interface AssignmentQuery {
   readonly messageModel: MessageModel
 }
 
-/**
- * A queue that a client should consume. The queue id is -1 if the client should pop from all queues
- * of the broker.
- */
+/** A queue that a client should consume. The queue id is -1 if the client should pop from all queues of the broker. */
 export interface MessageQueueAssignment {
   readonly messageQueue: MessageQueue
   readonly mode: MessageRequestMode

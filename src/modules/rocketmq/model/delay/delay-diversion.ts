@@ -12,10 +12,7 @@ export const TIMER_PROPERTIES: ReadonlySet<string> = new Set([
   PropertyName.TIMER_DELIVER_MS,
 ])
 
-/**
- * Diverts messages with a delay level to the queue of that level
- * (docs/protocol/semantics.md#delay-levels).
- */
+/** Diverts messages with a delay level to the queue of that level (docs/protocol/semantics.md#delay-levels). */
 export function delayDiversion(store: MessageStore, topics: TopicTable): Divert {
   return (message, properties) => {
     const index = properties.scan.find(PropertyName.DELAY)

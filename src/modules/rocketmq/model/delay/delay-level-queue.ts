@@ -67,10 +67,7 @@ export class DelayLevelQueue implements AppendWaiter {
   /** Monotonic times of the last delivery and of the next one. */
   #copiedMs = Number.NEGATIVE_INFINITY
   #dueMs = Number.POSITIVE_INFINITY
-  /**
-   * Milliseconds until the first entry that is not due yet, at the last check; undefined if all are
-   * due.
-   */
+  /** Milliseconds until the first entry that is not due yet, at the last check; undefined if all are due. */
   #waitMs: number | undefined
   #isLoading = false
   #isBlocked = false

@@ -40,10 +40,7 @@ export class DelayProgress {
     while (this.#skipped.delete(this.#delivered)) this.#delivered++
   }
 
-  /**
-   * Called when the copy was refused. All later copies are refused too, so copying resumes at this
-   * entry.
-   */
+  /** Called when the copy was refused. All later copies are refused too, so copying resumes at this entry. */
   refused(offset: number): void {
     this.#next = Math.max(Math.min(this.#next, offset), this.#delivered)
     for (const skipped of this.#skipped) if (skipped > offset) this.#skipped.delete(skipped)

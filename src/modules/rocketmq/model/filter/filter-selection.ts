@@ -12,10 +12,7 @@ import { ExactTagFilter, RetryMessageFilter, SqlMessageFilter, TagFilter } from 
 export interface FilterSettings {
   /** Whether SQL92 filters are enabled. */
   readonly enablePropertyFilter: boolean
-  /**
-   * Whether messages of retry topics are filtered too, by the group's filter for their original
-   * topic.
-   */
+  /** Whether messages of retry topics are filtered too, by the group's filter for their original topic. */
   readonly filterSupportRetry: boolean
 }
 
@@ -122,10 +119,7 @@ export class FilterSelection {
   }
 }
 
-/**
- * Whether an expression consists of tags. Clients that support only tags send no type
- * (ExpressionType.isTagType).
- */
+/** Whether an expression consists of tags. Clients that support only tags send no type (ExpressionType.isTagType). */
 export function isTagType(expressionType: string): boolean {
   return expressionType === '' || expressionType === ExpressionType.TAG
 }

@@ -235,10 +235,7 @@ const cast = property.map(
 
 const parenthesized = (term: Term): Term => ({ ...term, text: `(${term.text})` })
 
-/**
- * Joins conditions from left to right. The first one that decides wins; otherwise NULL if any is
- * NULL.
- */
+/** Joins conditions from left to right. The first one that decides wins; otherwise NULL if any is NULL. */
 function joined(kind: 'AND' | 'OR', terms: readonly Term[]): Term {
   return {
     text: terms.map(({ text }) => text).join(` ${kind} `),
@@ -254,10 +251,7 @@ function joined(kind: 'AND' | 'OR', terms: readonly Term[]): Term {
   }
 }
 
-/**
- * Returns a term with the same value that is not a constant: `(NULL)` is a constant, which cannot
- * be compared.
- */
+/** Returns a term with the same value that is not a constant: `(NULL)` is a constant, which cannot be compared. */
 const andTrue = (term: Term): Term => joined('AND', [parenthesized(term), constant('TRUE', true)])
 
 const { condition } = fc.letrec<{ condition: Term; conjunction: Term; simple: Term }>((tie) => ({

@@ -3,10 +3,7 @@ import { forEachInSteps, runToEnd, type Steps } from '../../../../base/steps.ts'
 import { checkClientId } from '../../../../broker/topics/clients/client-registry.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
-/**
- * Locks expire if they are not renewed for this long (RebalanceLockManager
- * REBALANCE_LOCK_MAX_LIVE_TIME).
- */
+/** Locks expire if they are not renewed for this long (RebalanceLockManager REBALANCE_LOCK_MAX_LIVE_TIME). */
 export const LOCK_MS_MAX = 60_000
 
 /** Number of valid locks that `expire` checks before it yields. */

@@ -112,9 +112,7 @@ export class HeldPops<Waiting extends WaitingPop> {
     }
   }
 
-  /**
-   * Called when messages have arrived in a queue. Wakes waiting requests until one finds nothing.
-   */
+  /** Called when messages have arrived in a queue. Wakes waiting requests until one finds nothing. */
   arrived(queue: ConsumeQueue): void {
     const keys = this.#hold.keysOf(queue)
     for (const key of keys) {
@@ -144,10 +142,7 @@ export class HeldPops<Waiting extends WaitingPop> {
     this.#hold.connectionClosed(connectionId)
   }
 
-  /**
-   * Removes and returns all waiting requests when the broker is shutting down. Later calls return
-   * none.
-   */
+  /** Removes and returns all waiting requests when the broker is shutting down. Later calls return none. */
   stop(): Waiting[] {
     if (this.#isStopped) return []
     this.#isStopped = true

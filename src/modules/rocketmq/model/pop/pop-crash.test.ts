@@ -18,10 +18,7 @@ interface Known {
   held: TestHeld | undefined
   untilMs: number
   isAcked: boolean
-  /**
-   * Whether the message must be delivered. False if the broker crashed while the message was sent
-   * or acknowledged.
-   */
+  /** Whether the message must be delivered. False if the broker crashed while the message was sent or acknowledged. */
   mustArrive: boolean
   /** Number of deliveries, and of pops during which the broker crashed. */
   deliveryCount: number

@@ -60,10 +60,7 @@ export class PopOrder implements MetadataTable {
     return (this.freeMs(queue) ?? 0) > nowMs
   }
 
-  /**
-   * Wall clock time at which all messages of the queue are visible again. Undefined if all are
-   * acknowledged.
-   */
+  /** Wall clock time at which all messages of the queue are visible again. Undefined if all are acknowledged. */
   freeMs(queue: GroupQueue): number | undefined {
     const info = this.#find(queue)
     if (!info) return undefined
@@ -133,10 +130,7 @@ export class PopOrder implements MetadataTable {
     return open ?? (acked.queueOffsets.at(-1) ?? queueOffset) + 1
   }
 
-  /**
-   * Sets the time at which a message becomes visible. Does nothing if the handle is of an earlier
-   * pop.
-   */
+  /** Sets the time at which a message becomes visible. Does nothing if the handle is of an earlier pop. */
   changeVisible(queue: GroupQueue, queueOffset: number, popTimeMs: number, visibleMs: number): void {
     const info = this.#find(queue)
     if (info?.popTimeMs !== popTimeMs) return
@@ -158,10 +152,7 @@ export class PopOrder implements MetadataTable {
     if (this.#delete(queue)) this.onChange(`-${keyOf(queue)} ${queue.queueId}`)
   }
 
-  /**
-   * Deletes entries of queues that no longer exist, and of queues that the group no longer pops
-   * from.
-   */
+  /** Deletes entries of queues that no longer exist, and of queues that the group no longer pops from. */
   *clean(isThere: (queue: GroupQueue) => boolean, nowMs: number): Steps {
     for (const key of this.#table.keys()) {
       for (const [queueId, info] of this.#table.get(key) ?? []) {

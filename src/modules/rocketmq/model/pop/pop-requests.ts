@@ -102,10 +102,7 @@ export class PopRequests implements BrokerFeature {
     this.#attempt({ peer, waiter, pop, wasMember, deadlineMs: this.#held.deadlineMs(waitMs) })
   }
 
-  /**
-   * Number of pops that wait for a group and queue. Queue id -1 counts those that wait for any
-   * queue.
-   */
+  /** Number of pops that wait for a group and queue. Queue id -1 counts those that wait for any queue. */
   countOf(queue: GroupQueue): number {
     return (
       this.#held.countOf({ ...queue, isOrdered: false }) + this.#held.countOf({ ...queue, isOrdered: true })

@@ -158,9 +158,7 @@ export class PopService implements BrokerFeature {
     this.#freeListeners.push(callback)
   }
 
-  /**
-   * Restores the messages in flight, and starts redelivery. Requires an open store and metadata.
-   */
+  /** Restores the messages in flight, and starts redelivery. Requires an open store and metadata. */
   start(): void {
     const { offsets } = this.#parts
     const from = offsets.find(SystemGroup.REVIVE, this.#reviveLog.topic)?.get(0)

@@ -39,9 +39,7 @@ export interface PullRequest {
   readonly bytesMax: number
   /** Offset to commit for the group. Negative: none. */
   readonly commitOffset: number
-  /**
-   * Whether the request has its own filter. If not, the filter of the group's subscription is used.
-   */
+  /** Whether the request has its own filter. If not, the filter of the group's subscription is used. */
   readonly hasSubscription: boolean
   /** Filter expression of this request. */
   readonly subscription: string | undefined
@@ -90,10 +88,7 @@ const Forbidden = { BROKER: 1, GROUP: 2, TOPIC: 3, BROADCASTING: 4, SUBSCRIPTION
 /** Maximum number of messages per request. */
 const COUNT_MAX = 65_536
 
-/**
- * Checks pulls and reads messages for them. The messages stay in the store's reader until the end
- * of the turn.
- */
+/** Checks pulls and reads messages for them. The messages stay in the store's reader until the end of the turn. */
 export class MessagePuller {
   readonly #settings: BrokerSettings
   readonly #role: Role

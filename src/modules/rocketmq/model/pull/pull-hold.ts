@@ -59,10 +59,7 @@ export class PullHold<Waiting> {
     return this.#bytes
   }
 
-  /**
-   * @returns false if too many pulls wait, of this connection or in total; the pull must then be
-   *   completed at once
-   */
+  /** @returns false if too many pulls wait, of this connection or in total; the pull must then be completed at once */
   hold(pull: HeldPull<Waiting>): boolean {
     const ofConnection = chainOf(this.#byConnection, pull.connectionId)
     if (ofConnection.size >= HELD_PER_CONNECTION_MAX) return false

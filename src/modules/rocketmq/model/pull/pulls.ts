@@ -30,10 +30,7 @@ import { type HeldPull, PullHold } from './pull-hold.ts'
 /** Maximum time that a pull may wait for a message. */
 const WAIT_MS_MAX = 60_000
 
-/**
- * How long a pull waits at a slave that does not have its offset, before the client is sent to the
- * master.
- */
+/** How long a pull waits at a slave that does not have its offset, before the client is sent to the master. */
 const NOT_COPIED_WAIT_MS = 1000
 
 /**
@@ -48,10 +45,7 @@ const COLD_WAIT_MS = 3000
 /** If more pulls than this wake together, they are spread over several turns. */
 const WOKEN_AT_ONCE = 32
 
-/**
- * The messages found by a pull, and the limits of the queue. Valid until `PullWaiter.pulled`
- * returns.
- */
+/** The messages found by a pull, and the limits of the queue. Valid until `PullWaiter.pulled` returns. */
 export interface PullResult {
   /** Number of messages. */
   readonly count: number
@@ -109,10 +103,7 @@ interface PullsParts {
   readonly isMasterUp: () => boolean
 }
 
-/**
- * Handles the pulls of all gateways: reads messages, waits for new ones if the client allows it,
- * and delivers them.
- */
+/** Handles the pulls of all gateways: reads messages, waits for new ones if the client allows it, and delivers them. */
 export class Pulls implements BrokerFeature {
   readonly estimates: HeapEstimators = { consumers: () => this.#hold.bytes }
   readonly #parts: PullsParts
@@ -455,9 +446,7 @@ function isAtEnd(pull: ValidatedPull, status: PullStatus): boolean {
   )
 }
 
-/**
- * Decodes the messages that a pull has found, for gateways that do not send the bytes of the log.
- */
+/** Decodes the messages that a pull has found, for gateways that do not send the bytes of the log. */
 export function messagesOf({ slices }: PullResult): MessageExt[] {
   const bytes = Buffer.alloc(slices.bytes)
   slices.copyTo(bytes, 0)

@@ -55,14 +55,9 @@ interface SendBackRequest {
   readonly group: string
   /** Offset of the message in the commit log. */
   readonly physicalOffset: number
-  /**
-   * Delay level of the retry; 0: the broker chooses; negative: no retry, the message becomes a dead
-   * letter.
-   */
+  /** Delay level of the retry; 0: the broker chooses; negative: no retry, the message becomes a dead letter. */
   readonly delayLevel: number
-  /**
-   * Retries after which the message becomes a dead letter; undefined: the group's setting applies.
-   */
+  /** Retries after which the message becomes a dead letter; undefined: the group's setting applies. */
   readonly reconsumeTimesMax: number | undefined
   /** RocketMQ's unit mode flag, which is set on the retry topic if that has to be created. */
   readonly isUnitMode: boolean

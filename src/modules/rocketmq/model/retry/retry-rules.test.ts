@@ -42,10 +42,7 @@ class GroupRun {
   #sentCount = 0
   #waiting: Delivery[] = []
   readonly #dead: Delivery[] = []
-  /**
-   * By message and number of retries: requests, requests that stored a copy, and requests with a
-   * response.
-   */
+  /** By message and number of retries: requests, requests that stored a copy, and requests with a response. */
   readonly #requests = new Map<string, { tried: number; copies: number; responses: number }>()
 
   constructor(max: number) {

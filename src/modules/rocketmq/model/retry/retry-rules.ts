@@ -1,7 +1,4 @@
-/**
- * Delay level of the first retry. Each further retry waits one level longer
- * (docs/protocol/semantics.md#retries).
- */
+/** Delay level of the first retry. Each further retry waits one level longer (docs/protocol/semantics.md#retries). */
 const FIRST_RETRY_LEVEL = 3
 
 /** The retry counts and requested delay of a message that a consumer sends back. */
@@ -10,20 +7,14 @@ export interface SendBackCounts {
   readonly reconsumeTimes: number
   /** Retries after which the message becomes a dead letter. */
   readonly reconsumeTimesMax: number
-  /**
-   * Delay level of the retry; 0: the broker chooses; negative: no retry, the message becomes a dead
-   * letter.
-   */
+  /** Delay level of the retry; 0: the broker chooses; negative: no retry, the message becomes a dead letter. */
   readonly delayLevel: number
 }
 
 /** Whether a failed message is retried or dead-lettered, and with which delay. */
 export interface RetryDecision {
   readonly isDead: boolean
-  /**
-   * Delay level of the copy. A value above the highest level counts as the highest. Unused for dead
-   * letters.
-   */
+  /** Delay level of the copy. A value above the highest level counts as the highest. Unused for dead letters. */
   readonly level: number
   readonly reconsumeTimes: number
 }

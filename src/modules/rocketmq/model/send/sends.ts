@@ -177,10 +177,7 @@ export class Sends {
   }
 }
 
-/**
- * @throws MqError messageIllegal if a property contains a character that separates properties in
- *   the log
- */
+/** @throws MqError messageIllegal if a property contains a character that separates properties in the log */
 function propertiesOf({ properties = new Map() }: WholeMessage): Buffer {
   return Buffer.from(propertiesText(properties))
 }

@@ -6,9 +6,7 @@ import type { StoreClock } from '../../../../store/append/store-clock.ts'
 
 /** Message of an open transaction in the half topic: RocketMQ's half message. */
 export interface HalfMessage {
-  /**
-   * Log offset of the message as its producer sent it. Identifies the transaction in all copies.
-   */
+  /** Log offset of the message as its producer sent it. Identifies the transaction in all copies. */
   readonly origin: number
   readonly physicalOffset: number
   readonly queueOffset: number
@@ -62,10 +60,7 @@ export interface UnmarkedCopy {
   readonly firstQueueOffset: number | undefined
 }
 
-/**
- * Returns what identifies a copy made by RocketMQ; undefined for copies with a reference to the
- * original.
- */
+/** Returns what identifies a copy made by RocketMQ; undefined for copies with a reference to the original. */
 export function unmarkedCopyOf(record: RecordScan): UnmarkedCopy | undefined {
   if (record.preparedTransactionOffset > 0) return undefined
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)

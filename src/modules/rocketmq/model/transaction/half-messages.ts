@@ -47,10 +47,7 @@ export class HalfMessages {
     this.#message.isCommitted = true
   }
 
-  /**
-   * Returns the record at a log offset, valid until the next call; undefined if no record begins
-   * there.
-   */
+  /** Returns the record at a log offset, valid until the next call; undefined if no record begins there. */
   recordAt(physicalOffset: number): RecordScan | undefined {
     const bytes = this.#store.localRecordAt(physicalOffset)
     if (!bytes) return undefined

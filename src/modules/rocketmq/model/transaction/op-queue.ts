@@ -31,9 +31,7 @@ const PROPERTIES = Buffer.from('WAIT\u0001true\u0002TAGS\u0001d\u0002')
 interface Op {
   /** Queue offset of the half message. */
   readonly queueOffset: number
-  /**
-   * Log offset of the record that ended the transaction; undefined if it is the op message itself.
-   */
+  /** Log offset of the record that ended the transaction; undefined if it is the op message itself. */
   readonly logOffset: number | undefined
   readonly done: ((isStored: boolean) => void) | undefined
 }

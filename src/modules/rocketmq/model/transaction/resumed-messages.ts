@@ -46,10 +46,7 @@ export class ResumedMessages implements AppendWaiter {
     return this.#resumedOffsets.has(physicalOffset)
   }
 
-  /**
-   * Records that a message was resumed. If the log refuses the marker, `writeMissing` writes it
-   * later.
-   */
+  /** Records that a message was resumed. If the log refuses the marker, `writeMissing` writes it later. */
   add(physicalOffset: number): void {
     this.#resumedOffsets ??= this.#read()
     this.#resumedOffsets.add(physicalOffset)

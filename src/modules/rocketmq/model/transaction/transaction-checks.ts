@@ -108,10 +108,7 @@ export class TransactionChecks {
     for (const { origin } of this.#table.halves()) this.#check(origin, 'keep')
   }
 
-  /**
-   * Sends a check to a client of the group. The copy that counts the check must already be in the
-   * half queue.
-   */
+  /** Sends a check to a client of the group. The copy that counts the check must already be in the half queue. */
   send(half: HalfMessage): void {
     const client = this.#nextClient(half)
     const bytes = client && this.#store.localRecordAt(half.physicalOffset)

@@ -68,10 +68,7 @@ class CrashRun {
     this.#revive()
   }
 
-  /**
-   * Lets producers respond to checks until every transaction has ended, then compares what
-   * consumers received.
-   */
+  /** Lets producers respond to checks until every transaction has ended, then compares what consumers received. */
   async settle(): Promise<void> {
     for (let round = 0; round < SETTINGS.transactionCheckMax + 3; round++) {
       await this.tx.rounds(1)

@@ -6,10 +6,10 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import { recordsAndTraces } from '../../../../store/damage/strict-walk.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { TransactionEndState } from './recent-outcomes.ts'
 import { type HalfMessage, halfMessageOf, originOf, unmarkedCopyOf } from './half-message.ts'
 import type { HalfMessages } from './half-messages.ts'
 import { listedOffsets, type OpQueue, opKindOf } from './op-queue.ts'
+import type { TransactionEndState } from './recent-outcomes.ts'
 import type { TransactionTable } from './transaction-table.ts'
 
 /** A transaction's identity. Its copies share this object, so that the origin can change for all of them. */
@@ -59,10 +59,7 @@ export class TransactionRecovery {
     return queue.maxOffset
   }
 
-  /**
-   * Identifies RocketMQ's copies by their unique keys. The newest copy becomes the origin of the
-   * transaction.
-   */
+  /** Identifies RocketMQ's copies by their unique keys. The newest copy becomes the origin of the transaction. */
   #identityOf(half: HalfMessage, record: RecordScan): TransactionIdentity {
     const copy = unmarkedCopyOf(record)
     if (!copy) return { origin: half.origin }
@@ -95,9 +92,7 @@ export class TransactionRecovery {
     }
   }
 
-  /**
-   * Ends all transactions that ended in the log from this offset on, and adds their missing ops.
-   */
+  /** Ends all transactions that ended in the log from this offset on, and adds their missing ops. */
   readLog(from: number): void {
     const { confirmedEnd } = this.#store
     const oldest = this.#table
@@ -141,10 +136,7 @@ export class TransactionRecovery {
     return half && half.physicalOffset < record.physicalOffset ? origin : undefined
   }
 
-  /**
-   * Returns the transaction that a committed message ends; undefined if the message only looks like
-   * one.
-   */
+  /** Returns the transaction that a committed message ends; undefined if the message only looks like one. */
   #originOfCommitted(record: RecordScan): number | undefined {
     const key = this.#uniqueKeyOf(record)
     const half = this.#halves.at(record.preparedTransactionOffset)

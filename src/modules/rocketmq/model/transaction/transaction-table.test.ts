@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { TransactionEndState } from './recent-outcomes.ts'
 import type { HalfMessage } from './half-message.ts'
+import type { TransactionEndState } from './recent-outcomes.ts'
 import { TransactionTable } from './transaction-table.ts'
 
 const RULES = {

@@ -1,5 +1,5 @@
-import { RecentOutcomes, type TransactionEndState } from './recent-outcomes.ts'
 import type { HalfMessage } from './half-message.ts'
+import { RecentOutcomes, type TransactionEndState } from './recent-outcomes.ts'
 
 /** How to handle a request to end a transaction. */
 export type EndDecision =

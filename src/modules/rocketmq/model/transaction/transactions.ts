@@ -19,11 +19,11 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { TransactionEndState } from './recent-outcomes.ts'
 import type { HalfMessage } from './half-message.ts'
 import { type EndRequest, HalfMessages } from './half-messages.ts'
 import { ObsoleteParkedCleaner } from './obsolete-parked.ts'
 import { OpQueue } from './op-queue.ts'
+import type { TransactionEndState } from './recent-outcomes.ts'
 import { ResumedMessages } from './resumed-messages.ts'
 import { TransactionChecks } from './transaction-checks.ts'
 import { TransactionRecovery } from './transaction-recovery.ts'
@@ -86,10 +86,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   #queue: ConsumeQueue | undefined
   /** Offset of the next message to read from the half queue. */
   #next = 0
-  /**
-   * Log offset below which each record that ends a transaction has an op message; undefined if
-   * unknown.
-   */
+  /** Log offset below which each record that ends a transaction has an op message; undefined if unknown. */
   #opsEnd: number | undefined
 
   constructor(parts: TransactionParts) {

@@ -27,10 +27,7 @@ export const brokerConfigRequests = {
   UPDATE_BROKER_CONFIG: asLocalChange(onCluster('Update')),
 } satisfies RequestDeclarations
 
-/**
- * Requests that read and change the broker's configuration
- * (docs/protocol/requests.md#administration).
- */
+/** Requests that read and change the broker's configuration (docs/protocol/requests.md#administration). */
 export function brokerConfigHandlers(config: BrokerConfigPort, broker?: Broker): HandlersByCode {
   return {
     [RequestCode.GET_BROKER_CONFIG]: ({ version }) => {

@@ -21,9 +21,7 @@ export const messageRequests = {
   QUERY_MESSAGE: asQuery(onTopicOrConsumed(...READS), { audit: 'reads' }),
 } satisfies RequestDeclarations
 
-/**
- * Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages).
- */
+/** Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages). */
 export function messageHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const { messages } = broker
   return {

@@ -67,9 +67,7 @@ export const progressRequests = {
   TERN_UNDO_OFFSET_CHANGE: asChange(onCluster('Update')),
 } satisfies RequestDeclarations
 
-/**
- * Requests that read and change the offsets of groups (docs/protocol/requests.md#administration).
- */
+/** Requests that read and change the offsets of groups (docs/protocol/requests.md#administration). */
 export function consumeProgressHandlers(
   broker: Broker,
   calls: ClientCalls,

@@ -26,10 +26,7 @@ export const assignmentRequests = {
   GET_ALL_MESSAGE_REQUEST_MODE: asQuery(onCluster('Get', 'List')),
 } satisfies RequestDeclarations
 
-/**
- * Requests for queue assignments, and for the choice between pull and pop
- * (docs/protocol/requests.md#clients).
- */
+/** Requests for queue assignments, and for the choice between pull and pop (docs/protocol/requests.md#clients). */
 export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): HandlersByCode {
   const { clients, longRequests, mappings, settings } = broker
   const { requestModes } = broker.feature(rocketmqModel)

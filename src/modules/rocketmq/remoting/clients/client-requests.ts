@@ -9,10 +9,7 @@ import { PropertyName } from '../../../../protocol/message/message-properties.ts
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ClientChannels } from './client-channels.ts'
 
-/**
- * Returns a channel that sends requests to a client with RocketMQ's protocol, on the connection of
- * its heartbeats.
- */
+/** Returns a channel that sends requests to a client with RocketMQ's protocol, on the connection of its heartbeats. */
 export function clientChannelOf(
   channels: Pick<ClientChannels, 'invoke' | 'sendOneway' | 'close'>,
   connectionId: number,

@@ -250,10 +250,7 @@ function onlineClient({ clients }: Broker, group: string, clientId: string | und
   return known?.clients.find((each) => [undefined, each.clientId, known.listedIdOf(each)].includes(clientId))
 }
 
-/**
- * Returns RocketMQ's response to a request that cannot be forwarded
- * (AdminBrokerProcessor.callConsumer).
- */
+/** Returns RocketMQ's response to a request that cannot be forwarded (AdminBrokerProcessor.callConsumer). */
 function notOnlineResponse(group: string, clientId: string | undefined): Response {
   return {
     code: ResponseCode.SYSTEM_ERROR,

@@ -22,10 +22,7 @@ export const ackRequests = {
   BATCH_ACK_MESSAGE: asTraffic({ ofBody: batchAckAccesses }, { atMember: 'pop' }),
 } satisfies RequestDeclarations
 
-/**
- * Requests that acknowledge popped messages or change their invisible time
- * (docs/protocol/requests.md#acknowledge).
- */
+/** Requests that acknowledge popped messages or change their invisible time (docs/protocol/requests.md#acknowledge). */
 export function popAckHandlers(broker: Broker): Readonly<Record<number, FastHandler>> {
   return {
     [RequestCode.ACK_MESSAGE]: (connection, header) => {

@@ -16,9 +16,7 @@ export const lockRequests = {
   UNLOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
 } satisfies RequestDeclarations
 
-/**
- * Requests that lock and unlock queues for ordered consumers (docs/protocol/semantics.md#order).
- */
+/** Requests that lock and unlock queues for ordered consumers (docs/protocol/semantics.md#order). */
 export function lockHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.LOCK_BATCH_MQ]: inSteps(broker, function* ({ body, peer }) {

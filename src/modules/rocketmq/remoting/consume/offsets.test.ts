@@ -121,10 +121,7 @@ describe('a new group whose clients start at the end', () => {
     return encodeHeartbeatData({ clientID: 'c', consumers: [consumer], ...rest })
   }
 
-  /**
-   * Opens a gateway with a topic and a message in each of its two queues, which do not count as
-   * young.
-   */
+  /** Opens a gateway with a topic and a message in each of its two queues, which do not count as young. */
   const setUpOld = async (t: TestContext): Promise<TestGateway> => {
     const { readLimits } = testSettings()
     const gateway = await TestGateway.open({ store: { readLimits: { ...readLimits, hotDistanceBytes: 0 } } })

@@ -28,10 +28,7 @@ export const offsetRequests = {
   SEARCH_OFFSET_BY_TIMESTAMP: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
 } satisfies RequestDeclarations
 
-/**
- * Offset requests that consumers send with nearly every pull
- * (docs/protocol/requests.md#offsets-and-messages).
- */
+/** Offset requests that consumers send with nearly every pull (docs/protocol/requests.md#offsets-and-messages). */
 export function consumerOffsetHandlers(
   broker: Broker,
   starts: NewGroupStartOffsets,

@@ -12,10 +12,7 @@ export const retryRequests = {
   CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack, { readsRecord: offsetField('offset') }),
 } satisfies RequestDeclarations
 
-/**
- * Requests for a retry of messages that a group could not consume
- * (docs/protocol/requests.md#retry).
- */
+/** Requests for a retry of messages that a group could not consume (docs/protocol/requests.md#retry). */
 export function retryHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.CONSUMER_SEND_MSG_BACK]: async (request) => {

@@ -44,10 +44,7 @@ const policies: Readonly<Record<string, readonly Entry[]>> = {
   nobody: [],
 }
 
-/**
- * Returns the topic of a record in a log with 10 records: mine for even offsets, other for odd
- * ones.
- */
+/** Returns the topic of a record in a log with 10 records: mine for even offsets, other for odd ones. */
 function topicOfRecord(offset: number): string | undefined {
   if (offset < 0 || offset >= 10) return undefined
   return offset % 2 === 0 ? 'mine' : 'other'

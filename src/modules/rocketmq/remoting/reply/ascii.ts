@@ -81,10 +81,7 @@ function putHex32(target: DataView, at: number, value: number): number {
   return at + 8
 }
 
-/**
- * Whether no character needs an escape in JSON. Checks four bytes at a time, and the last ones
- * separately.
- */
+/** Whether no character needs an escape in JSON. Checks four bytes at a time, and the last ones separately. */
 export function needsNoJsonEscape(view: DataView, at: number, end: number): boolean {
   let i = at
   for (; i + 4 <= end; i += 4) if (!isPlainWord(view.getInt32(i))) return false

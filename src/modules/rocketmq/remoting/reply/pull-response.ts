@@ -49,9 +49,7 @@ export class PullResponse implements PullWaiter {
   }
 }
 
-/**
- * Returns the response code for the result of a read (docs/protocol/requests.md#pull).
- */
+/** Returns the response code for the result of a read (docs/protocol/requests.md#pull). */
 export function pullCodeOf(status: PullStatus, queueOffset: number): number {
   switch (status) {
     case 'FOUND':

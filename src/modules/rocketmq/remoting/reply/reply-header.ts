@@ -133,10 +133,7 @@ export class ReplyHeader {
     this.at = putBytes(this.target.view, this.at, this.#isJson ? json : binary)
   }
 
-  /**
-   * Ends the header and writes the lengths of the frame. The caller writes the body of `bodyBytes`
-   * at `at`.
-   */
+  /** Ends the header and writes the lengths of the frame. The caller writes the body of `bodyBytes` at `at`. */
   end(bodyBytes: number): void {
     const { view } = this.target
     if (this.#isJson) {

@@ -121,10 +121,7 @@ class SendHandler {
     }
   }
 
-  /**
-   * Reads the topic and the fields of a message, with the checks in the order of
-   * docs/protocol/requests.md#send.
-   */
+  /** Reads the topic and the fields of a message, with the checks in the order of docs/protocol/requests.md#send. */
   #begin(peer: ConnectionState, header: HeaderScan): IncomingMessage {
     const { mappings, sender } = this.#broker
     const { sends } = this.#broker.feature(rocketmqModel)

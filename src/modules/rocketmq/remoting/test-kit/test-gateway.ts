@@ -105,10 +105,7 @@ export class TestGateway {
   }
 }
 
-/**
- * Connection of one client. Sends frames as bytes, and stores the decoded responses by their opaque
- * id.
- */
+/** Connection of one client. Sends frames as bytes, and stores the decoded responses by their opaque id. */
 export class TestConnection {
   /** Requests from the broker. */
   readonly pushed: RemotingCommand[] = []

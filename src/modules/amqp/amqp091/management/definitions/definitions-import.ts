@@ -1,5 +1,5 @@
-import { GUEST } from '../../../../../auth/vhost-accounts.ts'
 import { USERS_PER_COMMIT } from '../../../../../auth/user-directory.ts'
+import { GUEST } from '../../../../../auth/vhost-accounts.ts'
 import { type ErrorKind, MqError, messageOf } from '../../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../../base/heap-budget.ts'
 import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../../base/work-slices.ts'

@@ -1,6 +1,6 @@
+import { permissionBytesOf, USER_BYTES } from '../../../../../auth/user-table.ts'
 import { GUEST } from '../../../../../auth/vhost-accounts.ts'
 import { readPermission, readTopicPermission } from '../../../../../auth/vhost-grants.ts'
-import { permissionBytesOf, USER_BYTES } from '../../../../../auth/user-table.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../../base/heap-budget.ts'
 import { queueBytesOf } from '../../../../../broker/queues/model/queue-state.ts'

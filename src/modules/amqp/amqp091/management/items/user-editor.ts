@@ -1,4 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
+import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../../auth/salted-hash.ts'
+import type { PasswordHashes } from '../../../../../auth/scram-credentials.ts'
+import { checkUsername, isVhostUser } from '../../../../../auth/user.ts'
+import { deleteUser, type UserTables } from '../../../../../auth/user-entries.ts'
 import { GUEST, VHOST_USERS } from '../../../../../auth/vhost-accounts.ts'
 import {
   fullPermission,
@@ -9,10 +13,6 @@ import {
   type VhostGrants,
   type VhostPermission,
 } from '../../../../../auth/vhost-grants.ts'
-import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../../auth/salted-hash.ts'
-import type { PasswordHashes } from '../../../../../auth/scram-credentials.ts'
-import { checkUsername, isVhostUser } from '../../../../../auth/user.ts'
-import { deleteUser, type UserTables } from '../../../../../auth/user-entries.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
 import type { ManagementTarget } from './target.ts'

@@ -1,5 +1,5 @@
-import type { VhostGrants } from '../../../../../auth/vhost-grants.ts'
 import { checkSaltedHash, SALTED_ALGORITHMS, type SaltedHash } from '../../../../../auth/salted-hash.ts'
+import type { VhostGrants } from '../../../../../auth/vhost-grants.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import type { Table } from '../../../model/types/table.ts'

@@ -11,8 +11,8 @@ import { ErrorCode } from '../../codec/error-code.ts'
 import { JoinGroup, SyncGroup } from '../../groups/member-calls.ts'
 import { READ_SLOT_STATE } from '../../slots/slot-state-call.ts'
 import { DeleteTopics } from '../../topics/delete-topics.ts'
-import { DescribeTransactions, ListTransactions } from '../list-transactions.ts'
 import { FORWARD_OFFSETS } from '../forwarded-offsets.ts'
+import { DescribeTransactions, ListTransactions } from '../list-transactions.ts'
 import { ASK_OUTCOME, END, END_DURABLY, EXTEND, PREPARE, PREPARE_DURABLY } from './branch-calls.ts'
 
 const { COORDINATOR_NOT_AVAILABLE, NONE, UNKNOWN_PRODUCER_ID } = ErrorCode

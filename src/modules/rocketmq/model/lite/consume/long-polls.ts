@@ -1,7 +1,7 @@
 import { MqError } from '../../../../../base/errors.ts'
 import type { Timer } from '../../../../../base/host.ts'
-import { retainWhileWaiting, type WaitingPeer } from '../../../../../base/peer.ts'
 import { MultiMap } from '../../../../../base/multi-map.ts'
+import { retainWhileWaiting, type WaitingPeer } from '../../../../../base/peer.ts'
 import { WorkSlices } from '../../../../../base/work-slices.ts'
 import { shuttingDown } from '../../../../../broker/shutting-down.ts'
 import { readFailure } from '../../../../../broker/topics/view/read-failure.ts'

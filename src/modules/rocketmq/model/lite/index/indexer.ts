@@ -5,9 +5,9 @@ import type { Topic } from '../../../../../broker/tables/metadata/topic-table.ts
 import type { QueueFollower, QueueWatches } from '../../../../../broker/topics/view/queue-watches.ts'
 import type { LightQueueFamilies } from './families.ts'
 import type { LightQueueFamily } from './family.ts'
+import { IndexSource, type LightMessage, type LightQueueNamesOf } from './index-source.ts'
 import { type LightQueue, UNKNOWN_POSITION } from './light-queue.ts'
 import type { LiteParts } from './lite-parts.ts'
-import { IndexSource, type LightMessage, type LightQueueNamesOf } from './index-source.ts'
 
 const RETRY_MS = 1000
 const ENTRIES_PER_TURN = 2048

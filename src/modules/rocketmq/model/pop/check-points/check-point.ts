@@ -1,10 +1,7 @@
 import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { PopCheckPointBody } from '../../../../../protocol/body/pop-check-point.ts'
 
-/**
- * State of a message in a check point: open, settled in memory, or settled in the revive log as
- * well.
- */
+/** State of a message in a check point: open, settled in memory, or settled in the revive log as well. */
 const [OPEN, SETTLED, RECORDED] = [0, 1, 2]
 
 /** One group's pop state in one queue, as a check point sees it. */

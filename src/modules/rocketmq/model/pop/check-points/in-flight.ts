@@ -90,9 +90,7 @@ export class InFlight {
     point.queue.recorded(point)
   }
 
-  /**
-   * Called when the revive log could not store the check point. Its messages are available again.
-   */
+  /** Called when the revive log could not store the check point. Its messages are available again. */
   refused(point: PopCheckPoint): void {
     for (const gone of point.queue.refused(point)) this.#deadlines.delete(gone)
   }

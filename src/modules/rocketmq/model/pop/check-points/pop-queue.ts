@@ -71,10 +71,7 @@ export class PopQueue implements PopQueueState {
     return this.#next
   }
 
-  /**
-   * Sets where the next pop starts, if the messages in between do not exist or do not match the
-   * filter.
-   */
+  /** Sets where the next pop starts, if the messages in between do not exist or do not match the filter. */
   moveTo(offset: number): void {
     this.#next = offset
     this.#commit()

@@ -224,10 +224,7 @@ export class PopRecovery {
     return count
   }
 
-  /**
-   * @param oldest commit log offset of the oldest open check point; copies of its messages are
-   *   stored after it
-   */
+  /** @param oldest commit log offset of the oldest open check point; copies of its messages are stored after it */
   #settleCopiedTo(topic: string, group: string, oldest: number): number {
     const queue = this.#store.queues.existing(topic, 0)
     const remoteEnd = queue ? this.#store.sealed.remoteEnd(queue) : 0
