@@ -10,7 +10,7 @@ import { modules } from '#ternmq/server/modules.ts'
 const belowModules =
   'base protocol transport store auth broker access cluster client admin dashboard alerts monitoring modules/contract'
 
-/** The layers, lowest first, with the layers that each may import. CONTRIBUTING.md has the same table. */
+/** The layers, lowest first, with the layers that each may import. docs/internals/architecture.md has the same table. */
 const lowerLayers = {
   base: '',
   protocol: 'base',

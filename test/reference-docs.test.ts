@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, normalize } from 'node:path'
+import { basename, dirname, join, normalize } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { flagName } from '#ternmq/server/config/config.ts'
@@ -31,7 +31,7 @@ const files = [
 const pages = files.filter((path) => path.endsWith('.md'))
 
 /** Pages that name source files and functions. */
-const codePages = pages.filter((page) => /^(CONTRIBUTING|docs\/internals\/.*)\.md$/.test(page))
+const codePages = pages.filter((page) => /^(CONTRIBUTING|(docs\/internals|src)\/.*)\.md$/.test(page))
 
 const commands = Object.keys(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).scripts)
 
@@ -68,8 +68,8 @@ function headingsOf(page: string): string[] {
  * the page.
  */
 function findFile(page: string, name: string): string | undefined {
-  const layer = /^docs\/internals\/(.*)\.md$/.exec(page)?.[1]?.replace('gateways-', 'gateways/') ?? ''
-  return [name, `src/${name}`, `src/${layer}/${name}`].find((path) => existsSync(join(root, path)))
+  const folder = page.startsWith('src/') ? dirname(page) : `src/${basename(page, '.md')}`
+  return [`${folder}/${name}`, name, `src/${name}`].find((path) => existsSync(join(root, path)))
 }
 
 describe('generated pages', () => {
@@ -161,11 +161,13 @@ describe('all pages', () => {
   })
 
   it('list the layers and their imports as in tsconfig.json', () => {
-    const rows = [...read('CONTRIBUTING.md').matchAll(/^\| `([a-z\d/]+)` \|[^|]*\|([^|]*)\|$/gm)]
+    const page = read('docs/internals/architecture.md')
+    const common = /^The common layers of all modules are (.*)$/m.exec(page)?.[1] ?? ''
+    const rows = [...page.matchAll(/^\| `([a-z\d/]+)` \|[^|]*\|([^|]*)\|$/gm)]
     const named = Object.fromEntries(
       rows.map(([, layer = '', below = '']) => [
         layer,
-        [...below.matchAll(/`([a-z\d/]+)`/g)].map(([, each]) => each),
+        [...below.replace('the common layers', common).matchAll(/`([a-z\d/]+)`/g)].map(([, each]) => each),
       ]),
     )
     for (const [layer, below] of Object.entries(named)) {
@@ -174,10 +176,10 @@ describe('all pages', () => {
       const references = config.references.map(({ path }: { path: string }) =>
         normalize(join(layer, path)).replaceAll('\\', '/'),
       )
-      assert.deepEqual(below.toSorted(), references.toSorted(), `the row of ${layer} in CONTRIBUTING.md`)
+      assert.deepEqual(below.toSorted(), references.toSorted(), `the row of ${layer} in architecture.md`)
       assert(
-        existsSync(join(root, 'docs/internals', `${layer.replace('/', '-')}.md`)),
-        `docs/internals has no page for ${layer}`,
+        pages.includes(`docs/internals/${layer}.md`) || pages.includes(`src/${layer}/README.md`),
+        `${layer} has no page`,
       )
     }
     const layers = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
@@ -192,7 +194,7 @@ describe('comments, messages and recipes', () => {
     const references = files
       .filter((path) => !/^test\/(fixtures|vectors)\/.*(?<!\.md|\.ts)$/.test(path))
       .flatMap((path) =>
-        [...read(path).matchAll(/\bdocs\/((?!\S*NAME)[\w/-]+\.md)(?:#([\w-]+))?/g)].map(
+        [...read(path).matchAll(/\b((?:docs|src)\/(?!\S*NAME)[\w/-]+\.md)(?:#([\w-]+))?/g)].map(
           ([link, page, heading]) => ({
             path,
             link,
@@ -203,7 +205,7 @@ describe('comments, messages and recipes', () => {
       )
     assert.ok(references.length > 80, `${references.length} references`)
     const broken = references
-      .filter(({ page = '', heading }) => !isThere(`docs/${page}`, heading))
+      .filter(({ page = '', heading }) => !isThere(page, heading))
       .map(({ path, link }) => `${path}: ${link}`)
     assert.deepEqual(broken, [])
   })

@@ -2,4 +2,4 @@
 // code cache (scripts/bundle.mjs, docs/decisions/0015).
 export { loadConfig } from '../server/config/load-config.ts'
 export { System } from '../server/system/system.ts'
-export { TestEnvironment as Machine } from './test-environment.ts'
+export { TestEnvironment } from './test-environment.ts'

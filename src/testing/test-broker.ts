@@ -22,7 +22,7 @@ import { definedOptions } from '../client/defined-options.ts'
 import type { ReceivedMessage } from '../client/message/received-message.ts'
 import { topicConfig } from '../protocol/model/topic-config.ts'
 import { checkServerRuntime } from '../server/runtime.ts'
-import { loadConfig, Machine, System } from './broker-parts.ts'
+import { loadConfig, System, TestEnvironment } from './broker-parts.ts'
 import { type Duration, durationMs } from './duration.ts'
 import { lagOf, storedMessages } from './stored-messages.ts'
 import { TestGroup } from './test-group.ts'
@@ -146,7 +146,7 @@ export async function createTestBroker(options: TestBrokerOptions = {}): Promise
 
 /** A broker for tests. Created by `createTestBroker`. */
 export class TestBroker {
-  readonly #machine: Machine
+  readonly #environment: TestEnvironment
   readonly #settings: Readonly<Record<string, string>>
   readonly #clients = new Set<Client>()
   readonly #group: TestGroup
@@ -165,14 +165,14 @@ export class TestBroker {
     settings = {},
     log = silentLogger,
   }: TestBrokerOptions) {
-    this.#machine = new Machine({ isVirtual: clock === 'virtual', log })
+    this.#environment = new TestEnvironment({ isVirtual: clock === 'virtual', log })
     // MQTT keep-alive is turned off: clients ping in real time, so `advance` would disconnect them.
     const usual = mqtt && clock === 'virtual' && { mqttKeepAlivePercent: 0 }
     this.#settings = Object.fromEntries(
       Object.entries({ ...usual, ...settings }).map(([name, value]) => [name, String(value)]),
     )
     this.#group = new TestGroup(
-      this.#machine,
+      this.#environment,
       { replicas, serves: { grpc, kafka, amqp, mqtt, openwire, stomp } },
       (host, own) => this.#startSystem(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
@@ -260,13 +260,13 @@ export class TestBroker {
 
   /** Current time of the broker, in milliseconds since 1970. */
   get nowMs(): number {
-    return this.#machine.host.clock.nowMs()
+    return this.#environment.host.clock.nowMs()
   }
 
   /** Connects a client that uses the clock of the broker. It is closed together with the broker. */
   async connect(options: Partial<ConnectOptions> = {}): Promise<Client> {
     if (!isRecord(options)) throw invalidValueError('options', { expected: 'an object' }, options)
-    const defaults = { namesrv: this.namesrv, host: this.#machine.host }
+    const defaults = { namesrv: this.namesrv, host: this.#environment.host }
     // The client is loaded lazily, because tests with other protocols' clients do not need it.
     const { connect } = await import('../client/connect.ts')
     const client = await connect({ ...defaults, ...definedOptions(options) })
@@ -286,7 +286,7 @@ export class TestBroker {
     // RocketMQ 5.x clients check the topic's message type, so the topic allows all types.
     const attributes = new Map(this.grpcEndpoints === '' ? [] : [['message.type', 'MIXED']])
     this.#group.broker.topics.put(topicConfig(topic, { ...queueNums, attributes }))
-    await this.#machine.settled()
+    await this.#environment.settled()
   }
 
   /** Returns all stored messages of a topic, in the order in which they were stored. */
@@ -303,18 +303,18 @@ export class TestBroker {
   async waitFor(topic: string, options: MessageWait = {}): Promise<ReceivedMessage[]> {
     checkOptions(options, waitRules)
     const { count: expected = 1, where = () => true, within = 5000 } = options
-    const deadlineMs = this.#machine.realMs + durationMs(within, 'within')
+    const deadlineMs = this.#environment.realMs + durationMs(within, 'within')
     for (;;) {
       if (this.leader === undefined) await this.#group.untilLeader()
       const found = this.messages(topic).filter(where)
       if (found.length >= expected) return found
-      if (this.#machine.realMs > deadlineMs) {
+      if (this.#environment.realMs > deadlineMs) {
         const total = this.messages(topic).length
         throw new Error(
           `topic ${topic} has ${found.length} of ${expected} expected messages (${total} in total)`,
         )
       }
-      await this.#machine.pause(POLL_INTERVAL_MS)
+      await this.#environment.pause(POLL_INTERVAL_MS)
     }
   }
 
@@ -335,7 +335,7 @@ export class TestBroker {
    * @throws Error if the clock is real
    */
   async advance(duration: Duration): Promise<void> {
-    await this.#machine.advance(durationMs(duration))
+    await this.#environment.advance(durationMs(duration))
   }
 
   /**
@@ -343,7 +343,7 @@ export class TestBroker {
    * all members that are stopped, and waits for a leader.
    */
   async start(): Promise<void> {
-    this.#namesrvSystem ??= await this.#startSystem(this.#machine.host, { namesrvPort: '0' }, 'namesrv')
+    this.#namesrvSystem ??= await this.#startSystem(this.#environment.host, { namesrvPort: '0' }, 'namesrv')
     await this.#group.start()
   }
 
@@ -388,7 +388,7 @@ export class TestBroker {
     await Promise.all([...this.#clients].map((client) => client.close()))
     await this.stop()
     await this.#namesrvSystem?.close()
-    this.#machine.stop()
+    this.#environment.stop()
   }
 
   async #startSystem(
