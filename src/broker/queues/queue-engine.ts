@@ -32,7 +32,7 @@ const JOURNAL_POLL_MS = { used: 250, unused: 2000 } as const
 const READ_ONLY_REASON = 'the broker is not writable (setting brokerPermission)'
 
 /**
- * Queues whose messages are acknowledged one by one (docs/internals/queues.md). A change is visible at once, and all
+ * Queues whose messages are acknowledged one by one (src/broker/queues/README.md). A change is visible at once, and all
  * changes made in one synchronous block are stored atomically. Methods that change state throw as `requireRun`.
  */
 export class QueueEngine implements BrokerFeature {

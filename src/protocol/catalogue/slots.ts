@@ -1,4 +1,4 @@
-// Which broker group coordinates which Kafka ids (docs/internals/kafka-slots.md), by `KAFKA_GROUPS` number.
+// Which broker group coordinates which Kafka ids (src/modules/kafka/gateway/slots/README.md), by `KAFKA_GROUPS` number.
 
 import { MqError } from '../../base/errors.ts'
 import { type JsonFields, readInteger } from '../json/json-fields.ts'

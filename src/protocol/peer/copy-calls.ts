@@ -1,4 +1,4 @@
-// The calls with which the groups of a catalogue copy messages for bindings and sessions (docs/internals/bridge.md).
+// The calls with which the groups of a catalogue copy messages for bindings and sessions (src/modules/bridge/README.md).
 import { MqError } from '../../base/errors.ts'
 import { RequestCode } from '../frame/request-code.ts'
 import { JsonFields, readInteger } from '../json/json-fields.ts'

@@ -15,7 +15,7 @@ interface QueueViewsParts extends Omit<ViewParts, 'blocks' | 'sources'> {
   readonly isLocked: (topic: string) => boolean
 }
 
-/** Creates the views through which all protocols and commands read queues (docs/internals/broker.md). */
+/** Creates the views through which all protocols and commands read queues (src/broker/README.md). */
 export class QueueViews {
   readonly ranges: RangeReader
   readonly scopeOf: QueueViewsParts['scopeOf']

@@ -35,7 +35,7 @@ interface VirtualHostsParts extends Pick<VhostParts, 'memory' | 'useJms' | 'useQ
   readonly scope: Scope
 }
 
-/** The virtual hosts of this broker group, and their link to the queue engine. See docs/internals/exchanges.md. */
+/** The virtual hosts of this broker group, and their link to the queue engine. See src/modules/amqp/model/README.md. */
 export class VirtualHosts {
   readonly formats = new MessageFormats()
   readonly estimates: HeapEstimators = {

@@ -23,7 +23,7 @@ import { DefinitionKind } from './types/bridge-parts.ts'
 import type { Destination, OutboxReceipt, RemotePosition } from './types/other-groups.ts'
 import { vhostSpaceHolders } from './vhost-space-holders.ts'
 
-/** Passes messages between virtual vhosts, MQTT sessions and log topics (docs/internals/bridge.md). */
+/** Passes messages between virtual hosts, MQTT sessions and log topics (src/modules/bridge/README.md). */
 export class TopicBridge implements VhostExtension, TimerFeature {
   readonly access: TopicAccess
   readonly topicFeeds: TopicFeeds

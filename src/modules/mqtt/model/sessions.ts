@@ -24,7 +24,7 @@ import { type SessionCounts, SessionTotals } from './types/reports.ts'
 import { Wills } from './wills.ts'
 
 /**
- * The sessions, retained messages and wills of MQTT clients (docs/internals/sessions.md). Methods that change them
+ * The sessions, retained messages and wills of MQTT clients (src/modules/mqtt/model/README.md). Methods that change them
  * throw like `QueueEngine.checkServing`. Changes are durable after `QueueEngine.whenStored`.
  */
 export class Sessions implements BrokerFeature, SessionSetup {

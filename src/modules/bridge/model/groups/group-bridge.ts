@@ -5,7 +5,7 @@ import { Inbox } from './inbox.ts'
 import { Outboxes } from './outboxes.ts'
 import { RemoteFeeds, START_MARGIN_MS } from './remote-feeds.ts'
 
-/** Copies messages between one group's bindings or MQTT sessions and another's topics (docs/internals/bridge.md). */
+/** Copies messages between one group's bindings or MQTT sessions and another's topics (src/modules/bridge/README.md). */
 export class GroupBridge implements OtherGroups {
   readonly feeds: RemoteFeeds
   readonly source: FeedSource

@@ -5,7 +5,7 @@ import { SlotSource } from './slot-source.ts'
 import { SlotStore } from './slot-store.ts'
 import { SlotTarget } from './slot-target.ts'
 
-/** Keeps the coordinator slots balanced across the broker groups (docs/internals/kafka-slots.md). */
+/** Keeps the coordinator slots balanced across the broker groups (src/modules/kafka/gateway/slots/README.md). */
 export function moveSlots(parts: LeaderParts, scope: Scope): void {
   const store = new SlotStore(parts, scope)
   parts.state.slots.addSlotState(groupSlotState(parts, scope))
