@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path'
 const FOLDER = 'src/server/generated'
 
 /** `verb('topic', 'create', ...)`, or a function that wraps it. A shortcut has an empty noun. */
-const DECLARATION = /\b(?:verb|deletion|absent)\(\s*'([a-z-]*)',\s*(?:'([a-z-]+)')?/g
+const DECLARATION = /\b(?:verb|deletion|unsupportedVerb)\(\s*'([a-z-]*)',\s*(?:'([a-z-]+)')?/g
 
 export function writeCommandIndex() {
   const modules = readdirSync('src/modules').filter((name) => existsSync(`src/modules/${name}/module.ts`))

@@ -85,7 +85,7 @@ const belowViews = [
       /^src\/(broker\/send\/timer|modules\/rocketmq\/model\/(delay|transaction))\//,
       /\/(revive-log|state-log|pending-delays|parked-count)\.ts$/,
       // raw queue entries
-      /\/queue-range\.ts$/,
+      /\/consume-queue-query\.ts$/,
     ],
   },
   {

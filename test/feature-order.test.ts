@@ -16,9 +16,11 @@ const TABLES = words(`
 
 /** For each hook, the classes that have it. Features that are object literals have no name, and are left out. */
 const HOOKS = {
-  follow: words('Leftovers StartMover BrokerStats Deduplication ClientUpkeep LogTakeover QueueEngine'),
+  follow: words(
+    'LeftoverSweeper StartOffsetMover BrokerStats Deduplication ClientUpkeep LogTakeover QueueEngine',
+  ),
   start: words(`
-    TierState Leftovers StartMover Carrier ClosingQueues BrokerStats DelaySchedule TimerSchedule Transactions
+    TierState LeftoverSweeper StartOffsetMover CarryForward ClosingQueues BrokerStats DelaySchedule TimerSchedule Transactions
     Deduplication PopService ClientUpkeep LateReaders QueueEngine KafkaState Deletions`),
   drain: words('Pulls PopRequests PopNotifications Confirmations LiteTopics'),
   stop: words('TimerSchedule Transactions Deduplication PopService LiteTopics QueueEngine Sessions'),

@@ -260,6 +260,10 @@ export class RequestDispatcher implements RequestSink {
     }
   }
 
+  protected nameOf(code: number): string | undefined {
+    return requestCodeName(code)
+  }
+
   /** Responds with an error. */
   refuse(
     connection: RemotingConnection,
@@ -270,7 +274,7 @@ export class RequestDispatcher implements RequestSink {
     const isExpected = error instanceof MqError && error.kind !== 'internal'
     if (!isExpected)
       this.#log.error(
-        { err: error, code: requestCodeName(code) ?? code, peer: connection.address },
+        { err: error, code: this.nameOf(code) ?? code, peer: connection.address },
         'request failed unexpectedly',
       )
     if (origin.isOneway) return

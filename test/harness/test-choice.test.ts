@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync } from 'node:fs'
 import { describe, it } from 'node:test'
+import { modules as serverModules } from '#ternmq/server/modules.ts'
 import { sourceOf } from './summary.ts'
 import { chooseTests, FURTHER_NAMES, named, PROTOCOL_TESTS, TEXT_TESTS } from './test-choice.ts'
 
@@ -30,9 +31,13 @@ describe('the tests of a change', () => {
       'src/modules/amqp/amqp091/limits.test.ts',
       'src/modules/amqp/amqp10/links.test.ts',
       'test/e2e/amqp/jms-ports.test.ts',
+      'test/e2e/amqp/queue-verbs.test.ts',
     ],
     'src/modules/bridge': ['test/e2e/bridge/amqp-topics.test.ts'],
-    'src/modules/rocketmq/remoting/send.ts': ['src/modules/rocketmq/model/retry/retry.test.ts'],
+    'src/modules/rocketmq/remoting/send.ts': [
+      'src/modules/rocketmq/model/retry/retry.test.ts',
+      'test/e2e/rocketmq/retry.test.ts',
+    ],
     'src/modules/mqtt/module.ts': ['src/modules/mqtt/model/wills.test.ts', 'test/e2e/mqtt/wills.test.ts'],
     'src/admin/verbs/queue.ts': ['src/admin/table.test.ts', 'test/e2e/amqp/queue-verbs.test.ts'],
     'src/modules/amqp/amqp091/README.md': ['test/reference-docs.test.ts'],
@@ -75,7 +80,7 @@ describe('the rules that choose tests', () => {
     .filter((name) => name.endsWith('.test.js') && !name.includes('.sweep.'))
     .map((name) => sourceOf(`dist/${name}`))
   const outside = tests.filter((test) => test.startsWith('test/'))
-  const modules = readdirSync('src/modules').filter((name) => existsSync(`src/modules/${name}/module.ts`))
+  const modules = serverModules.map(({ name }) => name)
 
   it('name only tests and folders that exist', () => {
     const names = [...PROTOCOL_TESTS, ...TEXT_TESTS]

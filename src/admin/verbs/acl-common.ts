@@ -1,5 +1,5 @@
 import { userOptions } from '../users/user-servers.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 /** Options that choose the servers of a change. */
 export const serverOptions = { ...choice, ...userOptions }

@@ -14,7 +14,7 @@ import { weakDenials } from '../users/weak-denials.ts'
 import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, serverOptions } from './acl-common.ts'
 import { type AclGrantInput, keptDefaultWarnings, replacementWarnings } from './replaced-policies.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const subject = required('subject', 'user, as User:name')
 

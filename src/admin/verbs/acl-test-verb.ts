@@ -5,7 +5,7 @@ import { askAll, type Server } from '../cluster/ask-all.ts'
 import { oneOf, required, text } from '../option.ts'
 import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import { table, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as const
 

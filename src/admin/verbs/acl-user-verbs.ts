@@ -14,7 +14,7 @@ import { nothingRemoved } from '../users/repeated-change.ts'
 import type { UserServerChoice } from '../users/user-servers.ts'
 import { done, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, serverOptions } from './acl-common.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const userTypes = ['Normal', 'Super'] as const
 const statuses = ['enable', 'disable'] as const

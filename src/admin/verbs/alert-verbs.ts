@@ -7,7 +7,7 @@ import { countText, timeCells } from '../output/rows.ts'
 import { withShortTimeouts } from '../reports/short-timeouts.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokersOf } from './history-verbs.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const needs = 'Only TernMQ brokers have alerts.'
 

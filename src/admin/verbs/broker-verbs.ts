@@ -18,7 +18,7 @@ import { countText, namesOf, timeCells } from '../output/rows.ts'
 import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
 import { JoinedServers, oncePerCatalogue } from '../users/joined-servers.ts'
 import { done, JsonOnly, type Row, shownNames, table, type Value, type Verb, verb } from '../verb.ts'
-import { choice, groupsOf, systemTopics } from './topic-verbs.ts'
+import { choice, groupsOf, systemTopics } from './selection.ts'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 

@@ -28,7 +28,7 @@ import {
   replicationGroups,
 } from '../topology/replication/replication-groups.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const AMOUNT_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
 const PERCENT_RANGE = { min: 0, max: 100 }

@@ -14,7 +14,7 @@ import { userOptions } from '../users/user-servers.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { ClusterPlan } from './cluster-plan.ts'
 import { describePendingLoss } from './pruned-pending.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const file = required('file', 'YAML file with topics, groups, users and permissions')
 

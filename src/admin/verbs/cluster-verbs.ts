@@ -12,7 +12,7 @@ import { integer, optionalInteger, text } from '../option.ts'
 import { countText, timeCells } from '../output/rows.ts'
 import { done, type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { statsOf } from './broker-verbs.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const COUNT_RANGE = { min: 1, max: 1_000_000 }
 

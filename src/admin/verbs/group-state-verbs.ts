@@ -22,7 +22,7 @@ import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-ro
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
 import { topicMustExist } from '../topics/missing-topic.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const list = verb('group', 'list', {
   about: 'list all consumer groups with their lag',

@@ -35,7 +35,7 @@ import { countText, namesOf } from '../output/rows.ts'
 import { groupLosses } from '../reports/losses.ts'
 import { mastersWithTopic } from '../topics/missing-topic.ts'
 import { done, NothingDeletedError, record, table, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const RETRY_COUNT_RANGE = { min: -1, max: 1_000_000 }
 const RETRY_POLICY_FIELDS = ['customizedRetryPolicy', 'exponentialRetryPolicy']

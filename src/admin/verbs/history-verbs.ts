@@ -10,7 +10,7 @@ import { timeCells } from '../output/rows.ts'
 import { type HistoryContext, withShortTimeouts } from '../reports/short-timeouts.ts'
 import { leaderChangesAt, mergedChanges } from '../topology/replication/leader-changes.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const needs = 'Only TernMQ brokers have this. RocketMQ brokers write such events to their own log files.'
 

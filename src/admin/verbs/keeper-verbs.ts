@@ -6,7 +6,7 @@ import { fetchClusterGroups, requireJoined } from '../topology/adoption/cluster-
 import { planRecovery } from '../topology/adoption/recovery-plan.ts'
 import { type CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { done, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const DATA_LOSS_WARNING = 'Changes that the chosen copy lacks are undone, including revocations.'
 

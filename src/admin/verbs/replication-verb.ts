@@ -20,7 +20,7 @@ import {
 } from '../topology/replication/replication-groups.ts'
 import { ACCESS_DENIED_PREFIX } from '../topology/replication/replication-report.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const COLUMNS = [
   ...['broker', 'id', 'role', 'address', 'processId', 'maxOffset', 'behind', 'behindSeconds'],

@@ -20,7 +20,7 @@ import { STORAGE_COLUMNS } from '../reports/topic-storage.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
 import { byLag } from '../verb-specs.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const brokerSummary = verb('broker', 'summary', {
   about: 'show role, rates, disk and memory of all brokers, also of slaves and members that are down',

@@ -8,7 +8,7 @@ import { fetchClusterGroups, joinedLeaders, requireJoined } from '../topology/ad
 import { hasValue, inventoryOf, titleOf } from '../topology/adoption/differences.ts'
 import type { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { done, JsonOnly, type Output, table, type Verb, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const options = {
   kind: text('kind', 'such as user or topic'),

@@ -5,7 +5,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicList } from '../../protocol/body/topic-list.ts'
 import { orderedCountsOf } from '../../protocol/body/topic-route-data.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
-import { DELETED_COUNT, RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
+import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { Permission, permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
@@ -17,7 +17,6 @@ import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { partitionsAt } from '../cluster/topic-partitions.ts'
 import { deletion } from '../deletion.ts'
-import { groupsOfTopic } from '../groups/topic-groups.ts'
 import {
   flag,
   listOption,
@@ -56,16 +55,11 @@ import {
 } from '../topics/topic-settings.ts'
 import { putTopics } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
+import { choice, groupsOf, systemTopics } from './selection.ts'
 import { checkRetriesDeleted } from './skipped-retries.ts'
 
 const QUEUE_COUNT_RANGE = { min: 1, max: 65_536 }
 const PERM_HELP = 'permissions. 4 or R: read, 2 or W: write, 6 or RW: both'
-
-/** The options that select brokers. Default: all masters of the cluster. */
-export const choice = {
-  cluster: text('cluster', 'only brokers of this cluster'),
-  broker: text('broker', 'only this broker, by name or host:port'),
-}
 
 const createVerb = verb('topic', 'create', {
   about: 'create or change a topic',
@@ -540,24 +534,4 @@ async function topicNames(cluster: Cluster, name: string | undefined): Promise<r
 function mayBeTooLarge(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
   return /the response has \d+ bytes|was lost/.test(`${error.message} ${messageOf(error.cause)}`)
-}
-
-/** Topics that brokers create for themselves. */
-export async function systemTopics(cluster: Cluster): Promise<Set<string>> {
-  const own = new Set<string>()
-  for (const { address } of await cluster.readableBrokers()) {
-    const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER, {
-      [VISIBLE_ONLY]: true,
-    })
-    for (const topic of decodeTopicList(body).topics) own.add(topic)
-  }
-  return own
-}
-
-/** Groups that consume a topic on any of its brokers. */
-export async function groupsOf(cluster: Cluster, topic: string): Promise<string[]> {
-  const groups = new Set<string>()
-  for (const { address } of await cluster.readableBrokersOf(topic))
-    for (const group of await groupsOfTopic(cluster, address, topic)) groups.add(group)
-  return [...groups].toSorted()
 }

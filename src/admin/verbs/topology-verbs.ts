@@ -4,7 +4,7 @@ import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'
 import { keeperDownProblem } from '../reports/topology-problems.ts'
 import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const empty = 'No running broker reports a catalogue to this user. See: ternmq broker summary'
 

@@ -4,7 +4,7 @@ import { required } from '../option.ts'
 import { trendOutput, trendRange, trendsAt, trendTexts } from '../reports/trend-output.ts'
 import { type Verb, verb } from '../verb.ts'
 import { newestFirst } from '../verb-specs.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const brokerHistoryVerb = verb('broker', 'history', {
   about: 'show the past rates, lag, size and disk usage of brokers, and when a disk will be full',

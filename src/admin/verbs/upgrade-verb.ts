@@ -18,7 +18,7 @@ import { fetchClusterGroups } from '../topology/adoption/cluster-groups.ts'
 import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/level-plan.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../topology/replication/group-upgrade.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { choice } from './topic-verbs.ts'
+import { choice } from './selection.ts'
 
 const IRREVERSIBLE_WARNING =
   'This ends the way back: an upgraded group refuses replicas that run an older TernMQ or RocketMQ, and may write data that they cannot read.'

@@ -19,7 +19,7 @@ import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, optionalInteger, required, text, timeMs, timeOption } from '../option.ts'
 import { topicEndsAt } from '../topics/topic-ends.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { systemTopics } from './topic-verbs.ts'
+import { systemTopics } from './selection.ts'
 
 const POLL_MS = 200
 

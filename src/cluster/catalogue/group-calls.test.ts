@@ -39,7 +39,7 @@ async function ask(
   const dialled: string[] = []
   let way = MAPPED
   const client: SurveyParts['client'] = Object.assign(Object.create(null), {
-    direct: { waysTo: () => [way] },
+    direct: { addressesToTry: () => [way] },
     invoke: async (_address: string, { code }: Command) => {
       const isRoute = code === RequestCode.GET_ROUTEINFO_BY_TOPIC
       if (isRoute) way = DIRECT

@@ -1,5 +1,5 @@
 // Draws the operations of a seed. They are plain data, and do not depend on a broker's responses.
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { randomBelow } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { draw } from '#ternmq/test/simulation/draw.ts'
 
@@ -168,7 +168,11 @@ class Maker {
 
   settle() {
     return {
-      ...{ ...this.onQueue(), how: this.#oneOf(['ack', 'nack', 'reject']), pick: below(this.#random, 12) },
+      ...{
+        ...this.onQueue(),
+        how: this.#oneOf(['ack', 'nack', 'reject']),
+        pick: randomBelow(this.#random, 12),
+      },
       ...{ multiple: this.#oneOf([true, false, false]), requeue: this.#oneOf([true, false]) },
     }
   }
@@ -180,11 +184,11 @@ class Maker {
   }
 
   #oneOf(items) {
-    return items[below(this.#random, items.length)]
+    return items[randomBelow(this.#random, items.length)]
   }
 
   /** One of the items in one of `odds` cases, otherwise undefined. */
   #maybe(odds, items) {
-    return below(this.#random, odds) === 0 ? this.#oneOf(items) : undefined
+    return randomBelow(this.#random, odds) === 0 ? this.#oneOf(items) : undefined
   }
 }

@@ -5,11 +5,12 @@ import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '../../../dist/admin/cli/commands.js'
 import { reachWith } from '../../../dist/admin/reach.js'
-import { verbs } from '../../../dist/admin/verbs.js'
 import { RealClock } from '../../../dist/base/host/real/real-clock.js'
 import { realHost } from '../../../dist/base/host/real/real-host.js'
 import { connect } from '../../../dist/client/index.js'
+import { allVerbs, loadModuleTools, nouns, shortcuts } from '../../../dist/server/commands.js'
 import { DIALECTS } from '../../../dist/server/dialects.js'
+import { verbs } from '../../../dist/server/offers.js'
 
 const VERB_MS_MAX = 120_000
 const ATTEMPTS_MAX = 3
@@ -92,6 +93,8 @@ export class CommandLine {
       variables: { NAMESRV_ADDR: this.#namesrv },
       configDir: '/config',
       dialects: DIALECTS,
+      modules: loadModuleTools,
+      commands: { nouns, shortcuts, all: allVerbs },
       clock: new RealClock(),
       log: silent,
       isTerminal: false,

@@ -50,9 +50,9 @@ function siteOf(topic: string, shown: readonly number[], own = shown) {
   const cluster = {
     broker,
     client: { admin },
-    readable: async () => [],
+    readableBrokers: async () => [],
     mastersOf: brokers,
-    readableOf: brokers,
+    readableBrokersOf: brokers,
     brokerNames: async () => () => 'a',
     physicalQueues: queues,
     topicConfig: async () => ({ readQueueNums: 1, writeQueueNums: 1 }),

@@ -90,7 +90,7 @@ export class LeftoverSweeper implements BrokerFeature {
       if (slices.isDue()) await slices.pause()
     }
     if (this.#parts.scope.isClosed) return
-    stats.forgetDeleted()
+    stats.dropDeleted()
     clients.lastSubscriptions.forgetDeleted((group) => groups.get(group) !== undefined)
     // A replica gets these changes from its master.
     if (topics.isCopy) return

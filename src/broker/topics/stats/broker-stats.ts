@@ -86,7 +86,7 @@ export class BrokerStats implements BrokerFeature {
   }
 
   /** Stops sampling the counters of deleted topics and groups. */
-  forgetDeleted(): void {
+  dropDeleted(): void {
     for (const [traffic, owner] of this.#sampledCounters)
       if (owner.isDeleted) this.#sampledCounters.delete(traffic)
   }

@@ -13,21 +13,20 @@ export const amqpMonitor: FeatureFactory<MetricsFeature & AlertFeature> = {
   name: 'amqp-monitor',
   create(broker) {
     const { vhosts } = broker.feature(amqpModel)
-    /** The queue report of the latest scrape. The RabbitMQ-compatible metrics reuse it. */
-    let queues: Promise<QueueReport> | undefined
-    const lastCensus = (): Promise<QueueReport> => {
-      queues ??= queueCensus(broker)
-      return queues
-    }
+    /** Returns the queue report of the latest scrape. The RabbitMQ-compatible metrics reuse it. */
+    let lastCensus = (): Promise<QueueReport> => queueCensus(broker)
     return {
       metrics() {
-        queues = undefined
-        return boundTo(queueMetrics, {
+        let queues: Promise<QueueReport> | undefined
+        const scrape = {
           broker,
-          get queues() {
-            return lastCensus()
+          get queues(): Promise<QueueReport> {
+            queues ??= queueCensus(broker)
+            return queues
           },
-        })
+        }
+        lastCensus = () => scrape.queues
+        return boundTo(queueMetrics, scrape)
       },
       async rabbitmqMetrics(server) {
         const { metricsOfRabbitmq } = await import('./rabbitmq-metrics-code.ts')

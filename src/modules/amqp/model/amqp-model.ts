@@ -44,6 +44,10 @@ export class AmqpModel implements DrainFeature, UpgradeFeature {
     broker.addBefore(broker.catalogue, this.vhosts)
   }
 
+  opened(): void {
+    this.vhostDirectory.section.followTakeovers()
+  }
+
   get restrictsAccess(): boolean {
     return this.#broker.store.features.state.used.includes('host-users')
   }

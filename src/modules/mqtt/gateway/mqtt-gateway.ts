@@ -96,14 +96,14 @@ export class MqttGateway implements Gateway {
   }
 
   accept(connection: Connection): void {
-    const group = this.#parts.broker.feature(amqpModel).vhostDirectory.otherGroupOf(DEFAULT_VHOST)
+    const group = this.#parts.amqp.vhostDirectory.otherGroupOf(DEFAULT_VHOST)
     if (group === undefined) this.#server.accept(new OptionalWebSocket(connection, this.#webSocket))
     else this.#proxiedClients.proxyUnread(group, connection)
   }
 
   tick(): void {
-    const { broker, settings } = this.#parts
-    broker.feature(mqttModel).sessions.limits = sessionLimitsOf(settings)
+    const { broker, mqtt, settings } = this.#parts
+    mqtt.sessions.limits = sessionLimitsOf(settings)
     this.#parts.largestBytes -= this.#parts.largestBytes >> 3
     this.#systemTopics.tick(settings.mqttSysIntervalSeconds)
     this.#wakeEarlyClients()

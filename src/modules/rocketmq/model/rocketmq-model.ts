@@ -114,7 +114,6 @@ export class RocketmqModel implements InFlightFeature {
 
   forgetDeleted(): void {
     const { clients, groups, topics } = this.#broker
-    this.pops.forgetDeleted()
     this.consumerFilters.expire(
       (group, topic) => groups.get(group) !== undefined && topics.get(topic) !== undefined,
       (group) => clients.consumerGroup(group) !== undefined,

@@ -39,6 +39,10 @@ export class GuardedDispatcher extends RequestDispatcher {
     this.add(auditLogHandlers(auditLog, this.senders))
   }
 
+  protected override nameOf(code: number): string | undefined {
+    return this.#requests.nameOf(code)
+  }
+
   protected override checkCodeIsFree(code: number): void {
     super.checkCodeIsFree(code)
     if (!this.#requests.isSupported(code))

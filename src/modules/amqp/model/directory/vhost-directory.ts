@@ -21,15 +21,15 @@ type SettingsEdit = (before: VhostSettings) => Partial<VhostSettings>
 /** Locates, creates, moves and deletes the virtual hosts of all broker groups. */
 export class VhostDirectory {
   readonly #parts: DirectoryParts
-  readonly #section: VhostSection
+  readonly section: VhostSection
   /** The virtual hosts that are moving to another group. Clients must not add queues to them. */
   readonly #moving = new Set<string>()
   readonly #deletionListeners: ((name: string) => unknown)[] = []
 
   constructor(parts: DirectoryParts) {
     this.#parts = parts
-    this.#section = new VhostSection(parts)
-    parts.catalogue.add(this.#section)
+    this.section = new VhostSection(parts)
+    parts.catalogue.add(this.section)
     parts.vhosts.isHidden = (name) => this.#moving.has(name) || this.otherGroupOf(name) !== undefined
   }
 
@@ -97,7 +97,7 @@ export class VhostDirectory {
         throw invalidRequest(
           `vhost ${name} is on ${before.group}, and only the leader of that broker group can move it`,
         )
-      const place = before ?? { id: this.#section.newId(), group: this.#chooseGroup(draft, group) }
+      const place = before ?? { id: this.section.newId(), group: this.#chooseGroup(draft, group) }
       return { ...place, settings: this.#edited(name, edit, before?.settings) }
     })
   }
@@ -107,7 +107,7 @@ export class VhostDirectory {
     const { catalogue, vhosts } = this.#parts
     const remove = (before: VhostEntry | undefined): VhostEntry | undefined => {
       checkUnprotected(name, before?.settings)
-      return before && name === DEFAULT_VHOST ? { id: this.#section.newId(), group: before.group } : undefined
+      return before && name === DEFAULT_VHOST ? { id: this.section.newId(), group: before.group } : undefined
     }
     const isOwn = this.#isLocalOnly(name)
     if (isOwn) checkUnprotected(name, vhosts.find(name)?.settings)
@@ -125,19 +125,19 @@ export class VhostDirectory {
 
   /** Lets another module prevent a virtual host from moving away while that module has data in it. */
   addContentCheck(hasContent: (name: string) => boolean): void {
-    this.#section.contentTests.push(hasContent)
+    this.section.contentTests.push(hasContent)
   }
 
   /** Returns the virtual hosts that cannot move away from this group. */
   unmovableVhosts(): string[] {
-    return this.#section.keys().filter((name) => this.#section.hasContent(name) || this.#isLocalOnly(name))
+    return this.section.keys().filter((name) => this.section.hasContent(name) || this.#isLocalOnly(name))
   }
 
   /** Moves all movable virtual hosts to other groups. This group must be draining. */
   async vacate(): Promise<void> {
     const { catalogue } = this.#parts
     const staying = this.unmovableVhosts()
-    for (const name of new Set([DEFAULT_VHOST, ...this.#section.keys()]))
+    for (const name of new Set([DEFAULT_VHOST, ...this.section.keys()]))
       if (groupOfVhost(catalogue, name) === catalogue.group && !staying.includes(name)) await this.#move(name)
   }
 
@@ -148,7 +148,7 @@ export class VhostDirectory {
     const group = groupOfVhost(catalogue, name)
     const isDisputed = catalogue.isDisputedHere(VHOSTS.name, name)
     if (group === catalogue.group) return isDisputed
-    const local = this.#section.local(name)
+    const local = this.section.local(name)
     return local !== undefined && (isDisputed || group === undefined || local.id === '')
   }
 
@@ -175,7 +175,7 @@ export class VhostDirectory {
 
   /** Throws unless the virtual host can move. @returns its definitions as JSON, for the catalogue entry */
   #checkMovable(name: string): string | undefined {
-    const obstacle = this.#section.obstacle(name)
+    const obstacle = this.section.obstacle(name)
     if (obstacle) throw invalidRequest(obstacle)
     const state = this.#parts.vhosts.stored.get(name)?.state
     const carried = state && JSON.stringify([...state.items()])
@@ -194,7 +194,7 @@ export class VhostDirectory {
       const group = groupOfVhost(draft, name)
       if (!draft.get(VHOSTS, name) && draft.get(DISPUTES, disputeKey(VHOSTS.name, name)))
         throw invalidRequest(`vhost ${name} is local to several broker groups: choose one with --broker`)
-      const implied = group && { id: this.#section.newId(), group, settings: DEFAULT_SETTINGS }
+      const implied = group && { id: this.section.newId(), group, settings: DEFAULT_SETTINGS }
       const before = draft.get(VHOSTS, name) ?? (implied || undefined)
       const after = next(before, draft)
       if (after) draft.set(VHOSTS, name, after)

@@ -37,9 +37,13 @@ export class VhostSection implements CatalogueSection<VhostEntry> {
   #hasRetryTimer = false
 
   constructor(parts: DirectoryParts) {
-    const { catalogue, engine, vhosts } = parts
     this.#parts = parts
-    catalogue.listen(() => this.#startRetryTimer())
+    parts.catalogue.listen(() => this.#startRetryTimer())
+  }
+
+  /** Applies all entries after each takeover. Call it last, so that other modules take over before a host is deleted. */
+  followTakeovers(): void {
+    const { catalogue, engine, vhosts } = this.#parts
     engine.listen({
       serving: () => {
         if (!catalogue.isJoined) return

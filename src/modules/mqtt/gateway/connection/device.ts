@@ -3,10 +3,8 @@ import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
 import { OptionalWebSocket } from '../../../../transport/websocket/optional-websocket.ts'
-import { amqpModel } from '../../../amqp/model/amqp-model.ts'
 import { SendWindow, type WindowOwner } from '../../../contract/send-window.ts'
 import type { DevicePermit } from '../../model/devices/device-permit.ts'
-import { mqttModel } from '../../model/mqtt-model.ts'
 import type { CloseReason, ConnectionDetails, SessionClient, SessionLink } from '../../model/types/client.ts'
 import { hasRetain, identifierOf, qosOf } from '../../model/types/options.ts'
 import { ackOf } from '../codec/acks.ts'
@@ -50,8 +48,8 @@ export class Device implements SessionLink, WindowOwner, Version {
 
   /** Opens the client's session. @throws MqError */
   constructor(peer: MqttPeer, connect: Connect, terms: NegotiatedOptions, permit: DevicePermit) {
-    const { broker, settings } = peer.parts
-    if (broker.feature(amqpModel).vhosts.isHidden(DEFAULT_VHOST))
+    const { amqp, mqtt, settings } = peer.parts
+    if (amqp.vhosts.isHidden(DEFAULT_VHOST))
       throw new MqError('notMaster', 'the sessions have moved to another broker group')
     const { isCleanStart, level, properties, will } = connect
     const { clientId, expirySeconds } = terms
@@ -65,7 +63,7 @@ export class Device implements SessionLink, WindowOwner, Version {
     this.receiveMax = terms.receiveMax
     this.#permit = permit
     const receiveMax = properties.receiveMaximum ?? UINT16_MAX
-    this.client = broker.feature(mqttModel).sessions.connect(
+    this.client = mqtt.sessions.connect(
       {
         clientId,
         user: permit.user,

@@ -10,7 +10,7 @@ import {
   type VerbContext,
   verb,
 } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { choice } from '../../../../admin/verbs/selection.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 const needs = 'Lite topics require TernMQ 0.12.0 or RocketMQ 5.5.'

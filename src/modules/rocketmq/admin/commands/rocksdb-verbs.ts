@@ -2,7 +2,7 @@ import { oneOf, text, timeMs, timeOption } from '../../../../admin/option.ts'
 import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { choice } from '../../../../admin/verbs/selection.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 const needs =

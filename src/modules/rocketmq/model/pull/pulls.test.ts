@@ -27,7 +27,7 @@ function setUp(t: TestContext, test = ModuleFixture.open()) {
       onWaitStart() {},
       onWaitEnd() {},
       room,
-      countKept,
+      countRetained: countKept,
     }
     const waiter: PullWaiter = {
       peer,

@@ -11,7 +11,7 @@ import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler, RequestDispatcher } from '../../../../remoting/request-dispatcher.ts'
-import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import { type RocketmqModel, rocketmqModel } from '../../model/rocketmq-model.ts'
 import { logicalBatchWaiter, logicalWaiter } from '../static-topics/logical-send.ts'
 import { BatchResponse } from './batch-response.ts'
 import { ConnectionState } from './connection-state.ts'
@@ -55,6 +55,7 @@ export function sendHandlers(
 
 class SendHandler {
   readonly #broker: Broker
+  readonly #model: RocketmqModel
   readonly #writer: SendResponseWriter
   readonly #dispatcher: RequestDispatcher
   readonly #fields = new SendFields()
@@ -66,6 +67,7 @@ class SendHandler {
   constructor(broker: Broker, writer: SendResponseWriter, dispatcher: RequestDispatcher) {
     this.#dispatcher = dispatcher
     this.#broker = broker
+    this.#model = broker.feature(rocketmqModel)
     this.#writer = writer
     this.#knownTopics = new TopicCache(broker.topics)
   }
@@ -88,7 +90,7 @@ class SendHandler {
 
   readonly #sendBatch: SendFunction = (connection, header, bodyAt, bodyEnd) => {
     const { sender } = this.#broker
-    const { batches } = this.#broker.feature(rocketmqModel)
+    const { batches } = this.#model
     const message = this.#begin(ConnectionState.of(connection, this.#writer), header)
     sender.properties.begin()
     this.#addHeaderProperties(header)
@@ -124,7 +126,7 @@ class SendHandler {
   /** Reads the topic and the fields of a message, with the checks in the order of docs/protocol/requests.md#send. */
   #begin(peer: ConnectionState, header: HeaderScan): IncomingMessage {
     const { mappings, sender } = this.#broker
-    const { sends } = this.#broker.feature(rocketmqModel)
+    const { sends } = this.#model
     const fields = this.#fields
     fields.begin(header)
     const topic = this.#topicOf(peer, header)
@@ -164,7 +166,7 @@ class SendHandler {
 
   #topicNamed(name: string): Topic {
     const fields = this.#fields
-    const topic = this.#broker.feature(rocketmqModel).sends.topicFor(name, () => ({
+    const topic = this.#model.sends.topicFor(name, () => ({
       template: fields.text(sendFields.defaultTopic),
       queueNums: fields.integer(sendFields.defaultTopicQueueNums),
       isUnitMode: fields.boolean(sendFields.unitMode),
