@@ -183,7 +183,7 @@ describe('all pages', () => {
       )
     }
     const layers = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
-      .filter((name) => name.endsWith('tsconfig.json'))
+      .filter((name) => /.tsconfig\.json$/.test(name))
       .map((name) => dirname(name).replaceAll('\\', '/'))
     assert.deepEqual(Object.keys(named).toSorted(), layers.toSorted())
   })
