@@ -46,7 +46,7 @@ export interface McpToolSpec {
   readonly isMessage?: boolean
   /** Whether a change only adds something, and replaces nothing. */
   readonly onlyAdds?: boolean
-  /** Whether this tool comes first in the tool list. */
+  /** Whether this tool is listed before those without this flag, because agents should begin with it. */
   readonly isFirst?: boolean
 }
 

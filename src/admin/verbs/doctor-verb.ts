@@ -56,6 +56,7 @@ const doctorVerb = verb('', 'doctor', {
       'Checks NameServers, brokers, addresses, clocks, disks, replication and backlogs. Failed checks come first, each with what to do. Use it when clients cannot connect or send. It sends no test message.',
     paging: 'skip',
     rank: ({ isOk }) => (isOk ? 0 : 1),
+    isFirst: true,
   },
   async run(context, { expect, from, readOnly }) {
     const rows: Row[] = []

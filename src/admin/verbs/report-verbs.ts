@@ -66,6 +66,7 @@ const topicSummary = verb('topic', 'summary', {
       'Topics, largest lag first, with their queues, number of messages, rate, and the groups that read them.',
     paging: 'skip',
     rank: byLag,
+    isFirst: true,
   },
   async run(context, { system, ...scope }) {
     const rows = await topicRows(new ReportingCluster(context), scope, system)

@@ -5,6 +5,7 @@ import { flag, integer, optionalInteger, required } from '../option.ts'
 import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { pause, type Verb, verb } from '../verb.ts'
 import { addGroup } from './add-group-verb.ts'
+import { drainVerbs } from './drain-verbs.ts'
 
 /** How long `forget-machine` retries: the catalogue keeper notices a stopped machine only when its poll is overdue. */
 const STOP_DETECTION_MS = 8000
@@ -73,6 +74,7 @@ const balanceVerb = verb('cluster', 'balance', {
 
 export const scalingVerbs: readonly Verb[] = [
   addGroup,
+  ...drainVerbs,
   drainMachine,
   activateMachine,
   forgetMachine,

@@ -18,6 +18,7 @@ import { fetchClusterGroups } from '../topology/adoption/cluster-groups.ts'
 import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/level-plan.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../topology/replication/group-upgrade.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { resolveVerbs } from './resolve-verb.ts'
 import { choice } from './selection.ts'
 
 const IRREVERSIBLE_WARNING =
@@ -99,7 +100,7 @@ const upgrade = verb('cluster', 'upgrade', {
   },
 })
 
-export const upgradeVerbs: readonly Verb[] = [upgrade]
+export const upgradeVerbs: readonly Verb[] = [upgrade, ...resolveVerbs]
 
 async function plansOf(context: VerbContext, input: Input): Promise<UpgradePlans> {
   const { cluster } = context

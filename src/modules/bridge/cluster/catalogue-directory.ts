@@ -10,8 +10,6 @@ import { isWritable } from '../../../protocol/model/permission.ts'
 import type { CatalogueTopic, OutboxTarget, TopicDirectory } from '../model/groups/group-parts.ts'
 import { bridgeModel } from '../model/topic-bridge.ts'
 
-/** Groups that dispute the default virtual host each have their own version of it, and their own MQTT sessions. */
-
 /** Describes topics to the bridge, from this broker's copy of the catalogue. */
 export class CatalogueDirectory implements TopicDirectory {
   readonly #broker: Broker
@@ -25,6 +23,7 @@ export class CatalogueDirectory implements TopicDirectory {
     return this.#broker.catalogue.isJoined
   }
 
+  /** Groups that dispute the default virtual host each have their own version of it, and their own MQTT sessions. */
   get haveAudiences(): boolean {
     return this.#broker.catalogue.get(DISPUTES, DEFAULT_VHOST_DISPUTE) !== undefined
   }
