@@ -83,8 +83,8 @@ function fillWeek(book: TrendStore, busy: number): void {
     Array.from(book.begin(now - age))
     const [count, lag] = [10 * stepAt(age), (age * 7919) % 997]
     const figures = { inCount: count, outCount: count, lag, bytes: undefined }
-    for (const key of groupKeys) book.note(key, figures)
-    for (const key of topicKeys) book.note(key, { ...figures, bytes: 10_000 * (7 * 86_400 - age) })
+    for (const key of groupKeys) book.addValues(key, figures)
+    for (const key of topicKeys) book.addValues(key, { ...figures, bytes: 10_000 * (7 * 86_400 - age) })
     Array.from(
       book.finish({
         spanMs: 1,

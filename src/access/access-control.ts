@@ -25,7 +25,7 @@ export class AccessControl implements AccessParts {
   readonly authority: Authority | undefined
   readonly auditLog: AccessParts['auditLog']
   readonly quotas: Quotas | undefined
-  /** Mutable, because the main port's gateway outlives role changes. Set when the broker becomes leader. */
+  /** Delays responses until the Raft commit. Set on becoming leader, as the main gateway outlives role changes. */
   barrier: CommitBarrier | undefined
   /** Logs refused requests. It suppresses repeated lines, so callers need no rate limit. */
   readonly refusals: Logger
@@ -45,7 +45,7 @@ export class AccessControl implements AccessParts {
     if (!this.barrier) return connection
     const held = new BarrierConnection(connection)
     held.barrier = this.barrier
-    held.isAlwaysStrict = true
+    held.everyWriteWaits = true
     return held
   }
 }

@@ -1,7 +1,7 @@
 import { consumingAccess, groupAccess, topicAccess } from '../auth/accesses.ts'
 import type { Principal } from '../auth/authority.ts'
 import type { Access } from '../auth/policy.ts'
-import { READS } from '../auth/requests/rights.ts'
+import { READ_ACTIONS } from '../auth/requests/rights.ts'
 import { MqError } from '../base/errors.ts'
 import type { Timer } from '../base/host.ts'
 import type { QuotaDirection } from '../broker/tables/quotas/quota-rules.ts'
@@ -19,7 +19,7 @@ export interface CallerSource {
   readonly address: string
   /** IP address for policies, quotas and the audit log. */
   readonly ip: string
-  /** An address that the client has stated without a valid proof. Policies must allow it too. */
+  /** An origin IP address that the client has reported but not proved. ACL policies must allow it as well as `ip`. */
   readonly claimed?: string | undefined
   /** The client program, for the audit log. Default: the protocol name. */
   readonly via?: string
@@ -27,14 +27,14 @@ export interface CallerSource {
   readonly code?: number
 }
 
-/** The topic and consumer group that a request is charged to, as far as they are known. */
+/** The topic and consumer group whose quotas a request counts against, as far as they are known. */
 export type QuotaUse = Omit<QuotaSubject, 'client'>
 
 /** A request that waits for its quotas. */
 export interface QuotaWait {
   readonly direction: QuotaDirection
   readonly uses: readonly QuotaUse[]
-  /** The topic and group that the quota error names. Default: the first of `uses`. */
+  /** The topic and group to name in the "quota exceeded" error. Default: the first of `uses`. */
   readonly shown?: QuotaUse
   /**
    * Returns the time until the next quota check, or undefined to give up. Client timeouts differ by protocol.
@@ -48,7 +48,7 @@ export interface QuotaWait {
 /** An entry of the audit log, without its sender. */
 export type AuditedRequest = Omit<AuditEvent, 'user' | 'address' | 'via'>
 
-/** Denies a user access. Other `noPermission` errors come from the settings of a topic or group. */
+/** Error for a user who lacks a permission. Other `noPermission` errors come from topic or group settings. */
 export class AccessDenied extends MqError {
   constructor(reason: string) {
     super('noPermission', reason)
@@ -77,7 +77,7 @@ export class Caller implements ReadPermit {
     return this.#principal?.name
   }
 
-  /** Whether the user has not changed in any way since the login. */
+  /** Whether the user's account has not been modified since the login. */
   get isUnchanged(): boolean {
     const { authority } = this.#control
     const known = this.#principal
@@ -129,16 +129,17 @@ export class Caller implements ReadPermit {
     const user = this.#currentUser()
     if (typeof user !== 'string' && user.isSuper) return undefined
     const { ip, claimed = ip } = this.#source
-    const anyOf = use === 'consume' ? CONSUME_ACTIONS : READS
+    const anyOf = use === 'consume' ? CONSUME_ACTIONS : READ_ACTIONS
     return {
-      hasDeny: typeof user === 'string' || [ip, claimed].some((each) => user.deniesSomeTopic?.(READS, each)),
+      hasDeny:
+        typeof user === 'string' || [ip, claimed].some((each) => user.deniesSomeTopic?.(READ_ACTIONS, each)),
       isDenied: (topic) =>
-        this.isDenied(topicAccess(topic, READS)) && !this.mayDo(topicAccess(topic, anyOf), true),
+        this.isDenied(topicAccess(topic, READ_ACTIONS)) && !this.mayDo(topicAccess(topic, anyOf), true),
       hasGroup: (group) => this.mayDo(groupAccess(group, anyOf), true),
     }
   }
 
-  /** Like `require`, for one item of a request. Logs a refusal, unless `isQuiet`. */
+  /** Whether the client has the permission for one item of a request. Logs a refusal, unless `isQuiet`. */
   mayDo(access: Access, isQuiet = false): boolean {
     if (!this.#control.authority) return true
     const user = this.#currentUser()
@@ -183,7 +184,7 @@ export class Caller implements ReadPermit {
     return this.#control.quotas?.has(direction) === true
   }
 
-  /** Returns the time until the quotas allow a request with all these uses; 0 if they do now. */
+  /** Returns the ms until the quotas of all these topics and groups allow a request; 0 if they do now. */
   quotaWaitMs(direction: QuotaDirection, uses: readonly QuotaUse[]): number {
     const { host, quotas } = this.#control
     if (!quotas?.has(direction)) return 0
@@ -225,7 +226,7 @@ export class Caller implements ReadPermit {
     this.chargeSend(use, messages, bytes)
   }
 
-  /** Charges a send that has waited for its quotas. */
+  /** Counts a send against the quotas without a check, because the send has already waited for them. */
   chargeSend(use: QuotaUse, messages: number, bytes: number): void {
     const { host, quotas } = this.#control
     quotas?.charge('send', this.#quotaSubjectOf(use), { messages, bytes, nowMs: host.clock.monoMs() })
@@ -258,7 +259,7 @@ export class Caller implements ReadPermit {
       host.log.info({ user, request, ...logged, peer, address, outcome }, 'audit')
   }
 
-  /** Whether `afterCommit` would wait. If not, the caller need not copy the response or allocate a closure. */
+  /** Whether the response must wait for a Raft commit. If not, it need not be copied for `afterCommit`. */
   awaitsCommit({ skipsBarrier }: Operation<never>): boolean {
     return this.#control.barrier !== undefined && !skipsBarrier
   }

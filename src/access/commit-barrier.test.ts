@@ -33,10 +33,13 @@ describe('BarrierConnection', () => {
     write('before')
     write('strict', true)
     write('after')
-    assert.deepEqual([seen, held.isHolding, held.bufferedBytes, commits.length], [['before'], true, 11, 1])
+    assert.deepEqual(
+      [seen, held.hasDelayedWrites, held.bufferedBytes, commits.length],
+      [['before'], true, 11, 1],
+    )
     commits[0]?.()
     assert.deepEqual(
-      [seen, held.isHolding, held.bufferedBytes],
+      [seen, held.hasDelayedWrites, held.bufferedBytes],
       [['before', 'strict', 'after', '(drained)'], false, 0],
     )
   })
@@ -55,7 +58,7 @@ describe('BarrierConnection', () => {
     write('a', true)
     held.write(Buffer.from('b'))
     assert.equal(commits.length, 1)
-    held.isAlwaysStrict = true
+    held.everyWriteWaits = true
     for (const text of ['c', 'd']) write(text)
     assert.equal(commits.length, 3)
     const follower = heldOf()

@@ -6,7 +6,7 @@ import type { ScramKeys } from '../auth/scram-keys.ts'
 /** The text for a wrong password and for an unknown user. It does not reveal whether the user exists. */
 export const WRONG_CREDENTIALS = 'the user name or the password is wrong'
 
-/** Returns the user if the password is right. An unknown user takes the same time. */
+/** Returns the user if the password is right. Takes as long for an unknown user, to hide which users exist. */
 export function userWithPassword(
   authority: Authority,
   name: string,

@@ -33,10 +33,10 @@ export class VhostLogin {
   /** Applies the quotas, the audit log and the topic permissions for this user. */
   readonly caller: Caller
   readonly #accounts: VhostAccounts
-  /** The credentials and IP address, kept to recheck the login. Undefined if it covers a single request. */
+  /** The credentials and IP address, kept to recheck the login. Undefined for a single-request login. */
   readonly #session: Session | undefined
   #user: Principal | undefined
-  /** Undefined once the login has ended. */
+  /** The user's virtual host permissions. Undefined once the login has ended. */
   #rights: VhostRights | undefined
 
   /** Checks the credentials and logs the user in. @throws AccessDenied, which is logged */
@@ -107,7 +107,7 @@ export class VhostLogin {
     return this.#rights
   }
 
-  /** Rechecks the login of a changed user. An import that only changes the password's salt must not end it. */
+  /** Rechecks the login after the user has changed. A new salt for the same password must not end the login. */
   #renewRights(user: Principal, { ip, proof }: Session): VhostRights | undefined {
     const isProven = user.secret === this.#user?.secret || isValidProof(proof, user)
     if (!isProven || this.#accounts.refusalOf(user, ip) !== undefined) return undefined

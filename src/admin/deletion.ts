@@ -30,7 +30,7 @@ export function deletion<Options extends OptionTable>(
       try {
         return await strict.run(context, input)
       } catch (error) {
-        // If a broker was skipped, the item may still exist there, so the error stands.
+        // Fail despite --if-exists if a broker was skipped, because the item may still exist there.
         if (!ifExists || !isMissing(error) || context.cluster.hasLeftOutBroker) throw error
         // Do not show the server's own text, which names a response code and reads like a failure.
         const reason =

@@ -105,7 +105,7 @@ export function optionalBoolean(about: string): Option<string | undefined> {
   return { ...text('true|false', about), parse }
 }
 
-/** Defines an option for topic permissions, given as a number or as tables show them. */
+/** Defines an option for a topic's read and write permission, given as a number or as letters such as `RW`. */
 export function permission(about: string): Option<number> {
   const parse = (name: string, value: string): number => {
     const perm = permissionOf(value)
@@ -136,7 +136,7 @@ export function optionalOneOf<const Word extends string>(
   return { ...oneOf(words[0] as Word, words, about), fallback: undefined }
 }
 
-/** Forms of a time on the command line, for help. */
+/** The accepted time formats, as shown in the help text. */
 const TIME_FORMS =
   'now, now-1h, -30m, seconds or milliseconds since 1970, or 2026-11-26 18:00, local unless it has a zone'
 
@@ -162,7 +162,7 @@ export function timeMs(value: string, nowMs: number): number {
   if (/^20\d\d(0[1-9]|1[0-2])[0-3]\d(\d\d){0,3}$/.test(value)) return Number.NaN
   // Reject small numbers, such as a year or an offset, which would be read as a time in 1970.
   if (/^\d{1,9}$/.test(value) && Number(value) > 0) return Number.NaN
-  // Ten digits are seconds, because as milliseconds they would be in 1970.
+  // Read ten digits as Unix seconds, because as milliseconds they would be a time in 1970.
   if (/^\d{1,16}$/.test(value)) return Number(value) * (value.length === 10 ? 1000 : 1)
   if (value === 'now') return nowMs
   const [, ago] = /^(?:now)?-(.{1,12})$/.exec(value) ?? []

@@ -15,7 +15,7 @@ export async function givenPassword(
     passwordFile,
   }: { readonly password: string | undefined; readonly passwordFile: string | undefined },
 ): Promise<string | undefined> {
-  if (passwordFile === undefined) return password === undefined ? undefined : notEmpty(password)
+  if (passwordFile === undefined) return password === undefined ? undefined : requireNonEmpty(password)
   if (password !== undefined) throw invalidParameterError('Give only one of --password and --password-file.')
   const typed = passwordFile === '-' ? await typedPassword(context) : undefined
   return typed ?? passwordIn(context, passwordFile)
@@ -28,7 +28,7 @@ export async function givenPassword(
 export async function typedPassword({ askSecret }: VerbContext): Promise<string | undefined> {
   const password = await askSecret('Password: ')
   if (password === undefined) return undefined
-  if (notEmpty(password) === (await askSecret('Repeat it: '))) return password
+  if (requireNonEmpty(password) === (await askSecret('Repeat it: '))) return password
   throw invalidParameterError('The passwords differ. Nothing was changed.')
 }
 
@@ -43,10 +43,10 @@ async function passwordIn({ readParts }: VerbContext, path: string): Promise<str
   const [password = '', ...others] = text.split('\n').filter((line) => line !== '')
   if (others.length > 0) throw invalidParameterError(`${path} must have only one line, with the password`)
   if (password.includes(REPLACEMENT_CHAR)) throw invalidParameterError(`${path}: ${SAVE_AS_UTF8}`)
-  return notEmpty(password)
+  return requireNonEmpty(password)
 }
 
-function notEmpty(password: string): string {
+function requireNonEmpty(password: string): string {
   if (password === '') throw invalidParameterError('The password is empty. Nothing was changed.')
   return password
 }

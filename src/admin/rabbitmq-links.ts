@@ -9,9 +9,9 @@ export interface Login {
   readonly password: string
 }
 
-/** Clients for RabbitMQ's protocols. `server` implements them. */
+/** HTTP and AMQP clients for importing from RabbitMQ. The `server` folder implements them. */
 export interface RabbitmqLinks {
-  /** Returns one side's credentials, read from environment variables. */
+  /** Returns the credentials for the import's source or target, read from environment variables. */
   loginOf(side: ImportSide): Login | undefined
   /** Sends an HTTP GET, or a POST if there is a body. Follows no redirects. */
   request(

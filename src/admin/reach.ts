@@ -10,12 +10,12 @@ export function reachWith(
 ): (to: Endpoint, greeting?: Buffer) => Promise<void> {
   return async (to, greeting) => {
     const connection = await net.connect(to, REACH_MS, signal)
-    if (greeting) await awaitReaction(clock, connection, greeting)
+    if (greeting) await awaitReplyOrClose(clock, connection, greeting)
     connection.destroy()
   }
 }
 
-function awaitReaction(clock: Clock, connection: Connection, greeting: Buffer): Promise<void> {
+function awaitReplyOrClose(clock: Clock, connection: Connection, greeting: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.after(REACH_MS, resolve)
     const done = (): void => {

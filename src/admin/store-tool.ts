@@ -5,7 +5,7 @@ import type { Report } from './doctor/report.ts'
 export interface StoreReport {
   readonly logFileBytes: number
   readonly records: number
-  /** The number of messages in batches beyond each batch's first, which `records` does not count. */
+  /** The extra messages in batch records, each of which `records` counts as only one. */
   readonly batchedMessages: number
   /** Statistics of the store's segments. `messages` counts the messages that are no longer in the log. */
   readonly sorted: {
@@ -27,7 +27,7 @@ export interface StoreReport {
   }[]
   readonly deletedMessages: number
   readonly wasKilled: boolean
-  /** The reason to believe that part of the log is in other folders. Undefined if nothing is missing. */
+  /** Why part of the log appears to be in folders that were not checked. Undefined if the log is complete. */
   readonly missing: string | undefined
   /** Errors of queues whose files cannot be read. */
   readonly unreadable: readonly string[]
@@ -47,19 +47,19 @@ export interface StoreReport {
 /** A complete message that was truncated from the log at startup or by a rebuild, and saved. */
 export interface SetAsideMessage {
   readonly message: MessageExt
-  /** Whether the message counts as committed without a marker: segments drop the markers of ended transactions. */
+  /** Whether a Kafka record counts as committed without a commit marker, as segments drop those markers. */
   readonly isCommitted?: boolean
-  /** Marks this message, and all before it in the same file, as restored. */
-  restored(): void
+  /** Records that this message, and all before it in the same file, have been restored. */
+  markRestored(): void
 }
 
 /** Result of a rebuild. */
 export interface RebuildReport {
   /** The number of messages in the log. */
   readonly records: number
-  /** The number of damaged log ranges that were copied to `ternmq/cut`. */
+  /** The number of damaged log ranges that were saved in the store's folder `ternmq/cut`. */
   readonly setAside: number
-  /** The delay levels that have messages but whose delay was unknown, so the default was assumed. Absent if none. */
+  /** The delay levels whose delay could not be determined, so that the default was assumed. Absent if none. */
   readonly assumedLevels?: readonly number[]
 }
 
@@ -72,7 +72,7 @@ export interface DledgerConversion extends StoreLocation {
   readonly delayLevels?: string | undefined
 }
 
-/** Result of a conversion. */
+/** The result of converting a DLedger store to a single-broker store. */
 export interface ConversionReport extends RebuildReport {
   /** Offset of an incomplete entry at the end of the old log. Undefined if there is none. */
   readonly tornAt: number | undefined
@@ -109,10 +109,10 @@ export interface StoreTool {
     visit: (message: MessageExt) => boolean,
     onRemote?: (topics: ReadonlySet<string>) => void,
   ): void
-  /** Lists the messages saved in `ternmq/cut`, or in the folder from `segmentsAside`. The store may be in use. */
+  /** Lists the messages that were cut from the log or its segments and saved. The store may be in use. */
   setAside(dir: string): Iterable<SetAsideMessage>
-  /** Returns the folder with the segments that `ternmq broker rebuild` has saved. Undefined if there are none. */
-  segmentsAside(dir: string): string | undefined
+  /** Returns the folder in which `ternmq broker rebuild` has saved the old segments. Undefined if there is none. */
+  savedSegmentsDir(dir: string): string | undefined
   /**
    * Deletes consume queues and key index, and builds them again from the log. All complete messages
    * stay.
@@ -129,8 +129,8 @@ export interface StoreTool {
   copyAccounts(dir: string, path: string): Promise<string[]>
   /** Writes a self-signed certificate for loopback and these hosts. Replaces no file. */
   createCertificate(dir: string, hosts: readonly string[]): Promise<TrialCertificate>
-  /** Reports what a start would do with a RocketMQ settings file and its store. Changes and locks nothing. */
-  examine(file: string, report: Report, notify: (text: string) => void): Promise<void>
+  /** Reports what TernMQ would do if started on a RocketMQ settings file and its store. Changes and locks nothing. */
+  previewStart(file: string, report: Report, notify: (text: string) => void): Promise<void>
 }
 
 /** The file paths and details of a newly created self-signed certificate. */

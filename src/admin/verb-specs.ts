@@ -1,18 +1,18 @@
 /** Declares how the HTTP API exposes a command. Its route, access rules and OpenAPI entry are derived from this. */
 export interface ApiSpec {
   readonly changes: boolean
-  /** The names of the schemas for the command's rows and record, also in its own preview. */
+  /** The names of the OpenAPI schemas for the command's result rows and result record. */
   readonly rows?: string
   readonly record?: string
-  /** For a change whose preview is only a text: the command that shows the current state. */
+  /** For a change without its own dry run: the read-only command whose output its preview shows. */
   readonly present?: PresentStateQuery
-  /** The option that makes the command a change. Without that option, the command only reads. */
+  /** The option with which the command changes the cluster. Without that option, the command only reads. */
   readonly changesWith?: string
   /** Options that API callers cannot use, such as file paths. */
   readonly without?: readonly string[]
   /** Options that are required in the API although optional on the command line, with their descriptions. */
   readonly required?: Readonly<Record<string, string>>
-  /** Describes what the change does, if the command's help mentions more than API callers can do. */
+  /** The API description of the change, if the command's help text mentions features that the API lacks. */
   readonly does?: string
   /** Options that always have these values in API calls. */
   readonly fixed?: Readonly<Record<string, string>>
@@ -25,11 +25,11 @@ export interface PresentStateQuery {
   readonly words: string
   /** Maps this command's option names to the change's, where they differ. */
   readonly renamed?: Readonly<Record<string, string>>
-  /** The name of an option. Only rows whose cell of that name equals the option's value are kept. */
+  /** Filters the rows by this option: a row is kept if its cell of the same name equals the option's value. */
   readonly by?: string
 }
 
-/** Declares how a command appears as an MCP tool. Every tool uses model context, so redundant commands have none. */
+/** Declares how a command appears as an MCP tool. Redundant commands get none, to save the model's context. */
 export interface McpToolSpec {
   /** The tool description for the model: what the tool returns, when to use it, and what to do next. */
   readonly about: string
@@ -38,7 +38,7 @@ export interface McpToolSpec {
    * `own`: by the command's own `skip` option. Default: no paging, as for a single record or a change.
    */
   readonly paging?: 'skip' | 'cursor' | 'own'
-  /** Whether paging leaves the command's own `max` option at its default, because its upper limit is small. */
+  /** Whether paging must not raise the command's own `max` option, because that option allows only small values. */
   readonly keepsMax?: boolean
   /** Sorts the rows: a higher rank comes first. Default: the command's own order. */
   readonly rank?: (row: Readonly<Record<string, unknown>>) => number

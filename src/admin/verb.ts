@@ -15,7 +15,7 @@ import type { Problem } from './reports/problem.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
 import type { ApiSpec, McpToolSpec } from './verb-specs.ts'
 
-/** A cell of a result. */
+/** The value of one cell in an admin command's output. */
 export type Value = string | number | boolean | undefined | JsonOnly
 
 /** A cell that only `--json` prints. It can be a list or an object. */
@@ -65,14 +65,14 @@ type Result =
       readonly spare?: readonly string[]
       /** The rows for `--json`, if they differ from the rows of the printed table. */
       readonly jsonRows?: readonly Row[]
-      /** Facts about the whole table for the API, such as the cursor of the next page. */
+      /** Extra fields that the API returns beside the rows, such as the cursor of the next page. */
       readonly record?: Row
     }
   | { readonly kind: 'record'; readonly record: Row }
   | { readonly kind: 'done'; readonly text: Lines; readonly record?: Row }
   | { readonly kind: 'check'; readonly state: CheckState; readonly text: string; readonly figures: Row }
 
-/** How a column is printed for people. */
+/** The display format of a table column in human-readable output. */
 export interface ShownColumn {
   readonly heading: string
   readonly text?: (value: Value) => string
@@ -97,7 +97,7 @@ export interface VerbContext {
   readonly cluster: Cluster
   readonly store: StoreTool
   readonly dialects: Dialects
-  /** Loads what the modules add to the commands of the core. */
+  /** Loads the hooks with which protocol modules extend core commands such as `doctor`. */
   readonly modules: () => Promise<readonly ModuleTools[]>
   /** Translates `<topic>` and `<group>` options to stored names, and stored names in results back. */
   readonly spelling: NameTranslator
@@ -105,7 +105,7 @@ export interface VerbContext {
   readonly machine?: (() => Promise<Machine>) | undefined
   /** Lazily loads the clients for importing from RabbitMQ. Only available on the command line. */
   readonly rabbitmq?: (() => Promise<RabbitmqLinks>) | undefined
-  /** Loads the schemas of bodies, if the operator has named any. */
+  /** Loads the Avro and Protobuf schemas for decoding message bodies, if the operator has configured any. */
   readonly schemas?: (() => Promise<BodySchemas>) | undefined
   readonly clock: Clock
   /** The user who signs the requests, if there is one. */
@@ -181,17 +181,17 @@ export interface Verb {
   readonly name: string
   readonly about: string
   readonly options: OptionTable
-  /** Names of the options that have no flag on the command line, in their order. */
+  /** The names of the options that are given as positional arguments, in their order. */
   readonly positional: readonly string[]
-  /** Sentence for a table without rows, such as "No producers are connected." */
+  /** Returns the sentence to print if the result has no rows, such as "No producers are connected." */
   readonly empty?: (input: Readonly<Record<string, unknown>>) => string
   /** Name that the user types to confirm the verb. Undefined if it needs no confirmation. */
   readonly destroys?: (input: Readonly<Record<string, unknown>>) => string | undefined
   /** Sentence about what the verb will do, for the confirmation. */
   readonly effect?: (input: Readonly<Record<string, unknown>>) => string
-  /** Like `effect`, but with figures from the cluster. Used for the confirmation prompt on a terminal. */
+  /** Describes what the command will do, with figures from the cluster, for the confirmation prompt. */
   readonly question?: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<Preview>
-  /** Whether no data is lost. The user then confirms with `y` instead of the name. */
+  /** Whether the command loses no data. The user then confirms with `y` instead of typing the name. */
   readonly isLossless: boolean
   /** Whether only a terminal asks for confirmation. Scripts need no `--yes` then. */
   readonly isSureInScripts: boolean
@@ -202,11 +202,11 @@ export interface Verb {
    * all brokers support the command.
    */
   readonly needs: string | undefined
-  /** The error kinds that mean that the server does not meet `needs`. */
+  /** The error kinds that mean that the server does not support the command, so that the `needs` hint is printed. */
   readonly needsCodes: readonly ErrorKind[]
   /** Whether the command uses only local files, and no cluster. */
   readonly isLocal: boolean
-  /** Whether a verb that is not local needs no cluster with these options. */
+  /** Whether these options let the command run without a cluster, although it normally needs one. */
   readonly worksOffline?: (input: Readonly<Record<string, unknown>>) => boolean
   /** How the HTTP API exposes the command. Undefined if it is for the command line only. */
   readonly api: ApiSpec | undefined
@@ -235,7 +235,7 @@ export function verb<Options extends OptionTable>(
     readonly isSureInScripts?: boolean
     readonly opens?: (input: InputOf<Options>) => StoreLocation
     readonly needs?: string
-    /** The error kinds after which `needs` is printed. Default: only `notSupported`. */
+    /** The error kinds after which the hint on server requirements is printed. Default: only `notSupported`. */
     readonly needsCodes?: readonly ErrorKind[]
     readonly isLocal?: boolean
     readonly worksOffline?: (input: InputOf<Options>) => boolean

@@ -4,7 +4,7 @@ import { type AlertNotice, byKindAndStatus } from './notice.ts'
 /** How many notices of the same kind and status get their own log line in one check. */
 const LINES_MAX = 20
 
-/** Notices beyond `LINES_MAX` are listed by their subjects, this many per line. */
+/** When a check has too many alert notices to log singly, the rest are listed by subject, this many per line. */
 const SUBJECTS_PER_LINE = 100
 
 /** Logs the notices of one check. Firing and resolved share a log level, so that `logLevel` keeps both or neither. */

@@ -4,7 +4,7 @@ import { UPLOAD_LAG_MS } from '../protocol/body/alerts.ts'
 import { ALERT_IGNORE_SYNTAX, IgnoredAlerts } from './ignored-alerts.ts'
 
 const DAY_MS = 86_400_000
-const count = { min: 0, max: 1_000_000_000_000 }
+const COUNT_RANGE = { min: 0, max: 1_000_000_000_000 }
 
 /** The alert settings, as documented in docs/tools/alerts.md. */
 export const alertSettings = {
@@ -20,7 +20,7 @@ export const alertSettings = {
   alertBacklogMessages: dynamic(
     integer(
       100_000,
-      count,
+      COUNT_RANGE,
       'lag of a group on this broker, or length of a queue, that causes an alert. 0: no limit',
     ),
   ),
@@ -32,7 +32,7 @@ export const alertSettings = {
     ),
   ),
   alertDeadLetters: dynamic(
-    integer(1, count, 'dead letters of a group, not sent again, that cause an alert. 0: no limit'),
+    integer(1, COUNT_RANGE, 'dead letters of a group, not sent again, that cause an alert. 0: no limit'),
   ),
   alertDiskPercent: dynamic(
     integer(80, { min: 0, max: 100, unit: '%' }, 'disk usage that causes an alert. 0: no limit'),
@@ -45,7 +45,7 @@ export const alertSettings = {
     ),
   ),
   alertIgnore: dynamic(
-    ignored('kinds of alerts, or kinds with a group, queue or replica, to leave out. *: all'),
+    ignoreListSetting('kinds of alerts, or kinds with a group, queue or replica, to leave out. *: all'),
   ),
   alertCheckIntervalMs: dynamic(
     integer(30_000, { min: 50, max: 600_000, unit: 'ms' }, 'pause between two checks for alerts'),
@@ -65,7 +65,7 @@ function webhookUrl(about: string): Setting<string> {
   return { ...setting, bounds, parse }
 }
 
-function ignored(about: string): Setting<string> {
+function ignoreListSetting(about: string): Setting<string> {
   const setting = text('', about)
   const parse = (name: string, given: string): string => {
     new IgnoredAlerts(setting.parse(name, given))

@@ -4,19 +4,19 @@ import type { Alert, AlertEnd, AlertKind } from '../protocol/body/alerts.ts'
 import type { IgnoredAlerts } from './ignored-alerts.ts'
 import type { AlertReading, Finding } from './reading.ts'
 
-/** Problems that make producers fail. Their alerts are raised after at most `URGENT_MS`. */
+/** The kinds of problem that make producers fail. Their alerts are raised after a shorter delay. */
 const URGENT_KINDS: readonly string[] = [
   'noMaster',
   'refusesMessages',
   'queuesDown',
   'blockedPublishers',
 ] satisfies AlertKind[]
-const URGENT_MS = 10_000
+const URGENT_RAISE_MS = 10_000
 
-/** Alerts whose text is kept current, because it has commands that delete the messages that fill the disk. */
+/** The alert kinds whose text is updated while they are open, as it suggests commands for freeing disk space. */
 const DISK_KINDS: readonly string[] = ['disk', 'refusesMessages'] satisfies AlertKind[]
 
-/** A problem must be absent for this long, or for `afterMs` if that is less, before its alert ends. */
+/** How long a problem must be absent before its alert ends. Capped by the delay for raising an alert. */
 const RESOLVE_AFTER_MS = 60_000
 
 /** The settings that decide whether a problem raises an alert. */
@@ -33,9 +33,9 @@ export class AlertTracker {
   readonly #onChange: (alert: Alert) => void
   /** The table ids of the open alerts, by kind and subject. */
   readonly #openAlertIds = new Map<string, number>()
-  /** By key, the monotonic time at which a problem without an alert appeared, or one with an alert disappeared. */
+  /** When each problem appeared (if it has no alert yet) or disappeared (if it has one), in monotonic ms. */
   readonly #pendingSinceMs = new Map<string, number>()
-  /** The keys of the problems and alerts that had a reading since the last `finish`. */
+  /** The keys of the problems and alerts that the running round of checks has examined. */
   readonly #checkedKeys = new Set<string>()
 
   /** @param onChange called once when an alert starts, and once when it ends */
@@ -60,13 +60,13 @@ export class AlertTracker {
       if (this.#pendingForMs(key) >= Math.min(afterMs, RESOLVE_AFTER_MS)) this.#end(key, 'solved')
     } else if (state !== 'undecided') {
       const lastedMs = this.#pendingForMs(key)
-      if (lastedMs < (URGENT_KINDS.includes(kind) ? Math.min(afterMs, URGENT_MS) : afterMs)) return
+      if (lastedMs < (URGENT_KINDS.includes(kind) ? Math.min(afterMs, URGENT_RAISE_MS) : afterMs)) return
       const sinceMs = this.#clock.nowMs() - Math.round(lastedMs)
       this.#raise(key, { kind, subject, ...state, sinceMs, isSent: false })
     }
   }
 
-  /** Completes a check: ends the open alerts whose subject had no reading, and yields after each. */
+  /** Completes a round of checks: ends the open alerts whose subject was not examined, and yields after each. */
   *finish({ ignored }: AlertRules): Generator<void> {
     for (const key of this.#pendingSinceMs.keys())
       if (!this.#checkedKeys.has(key)) this.#pendingSinceMs.delete(key)

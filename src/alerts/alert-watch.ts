@@ -43,13 +43,10 @@ export class AlertWatch {
   readonly #origin: AlertOrigin
   readonly #webhook: Webhook | undefined
   readonly #outbox: Outbox | undefined
-  /**
-   * One tracker per alert table, which a restart replaces. A follower's replicated table changes on its own, so it has
-   * none.
-   */
-  readonly #trackers = new WeakMap<AlertTable, AlertTracker>()
+  /** One `AlertTracker` for each alert table that this broker writes. A broker restart replaces the tables. */
+  readonly #trackerByTable = new WeakMap<AlertTable, AlertTracker>()
   /** The alert tables with changes that Raft has not committed yet, each with a token for its latest change. */
-  readonly #uncommitted = new WeakMap<AlertTable, object>()
+  readonly #uncommittedTables = new WeakMap<AlertTable, object>()
   /** The notices that the running check has produced. */
   readonly #notices: AlertNotice[] = []
   #isTesting = false
@@ -65,11 +62,11 @@ export class AlertWatch {
     this.#outbox = new Outbox({
       ...{ clock, log, origin: this.#origin, webhook: this.#webhook },
       tables: () => this.#writableTables,
-      isCommitted: (table) => !this.#uncommitted.has(table),
+      isCommitted: (table) => !this.#uncommittedTables.has(table),
     })
   }
 
-  get deliveries(): Omit<AlertCounts, 'open'> {
+  get deliveryCounts(): Omit<AlertCounts, 'open'> {
     const [waiting, dropped] = [this.#outbox?.count ?? 0, this.#outbox?.droppedCount ?? 0]
     return { waiting, dropped, failedDeliveries: this.#webhook?.failedCount ?? 0 }
   }
@@ -80,7 +77,7 @@ export class AlertWatch {
     return { alerts, count: open.length, hasWebhook: webhook !== undefined, failure: webhook?.failure }
   }
 
-  /** Logs a test alert, and sends it to the webhook once (`Alerting.test`). */
+  /** Logs a test alert, and sends it to the webhook without retries. Returns why the delivery failed, if it did. */
   async test(): Promise<string | undefined> {
     const { clock, log } = this.#parts
     if (!this.#webhook)
@@ -119,7 +116,7 @@ export class AlertWatch {
       Array.from(own.finish(rules))
       if (status.role === 'SLAVE') return
       const shared = this.#trackerOf(broker.alerts)
-      // A leader without a majority knows nothing about its replicas, and is about to step down.
+      // Only a master, or a leader that still has its majority, knows enough to run the remaining checks.
       if (!self.isMaster) return
       for (const reading of replicaReadings(all, shared.table.open)) shared.applyReading(reading, rules)
       await this.#checkGroupsAndCluster(broker, shared, rules)
@@ -146,12 +143,12 @@ export class AlertWatch {
 
   #trackerOf(table: AlertTable): AlertTracker {
     const book =
-      this.#trackers.get(table) ??
+      this.#trackerByTable.get(table) ??
       new AlertTracker(table, this.#parts.clock, (alert) => {
         this.#notices.push(resolvedNoticeOf(alert, this.#origin) ?? firingNoticeOf(alert, this.#origin))
-        if (!table.isOwn) this.#uncommitted.set(table, {})
+        if (!table.isOwn) this.#uncommittedTables.set(table, {})
       })
-    this.#trackers.set(table, book)
+    this.#trackerByTable.set(table, book)
     return book
   }
 
@@ -177,18 +174,18 @@ export class AlertWatch {
       return
     }
     const broker = this.#parts.broker()
-    const wait = broker && this.#uncommitted.get(broker.alerts)
+    const wait = broker && this.#uncommittedTables.get(broker.alerts)
     if (broker && wait)
       void Promise.resolve(broker.replication?.committed?.()).then(() => {
-        if (this.#uncommitted.get(broker.alerts) === wait) this.#uncommitted.delete(broker.alerts)
-        outbox.wake()
+        if (this.#uncommittedTables.get(broker.alerts) === wait) this.#uncommittedTables.delete(broker.alerts)
+        outbox.startDelivery()
       })
-    // Deliver this broker's own alerts now, without waiting for a Raft group that may commit nothing.
-    outbox.wake()
+    // Deliver the alerts about this broker now, because a Raft group without a majority would never commit them.
+    outbox.startDelivery()
   }
 }
 
-/** Yields the readings of one consumer group or queue at a time, and then those of the cluster. */
+/** Yields the health check results for one consumer group or queue at a time, and then those for the cluster. */
 async function* groupAndClusterReadings(
   broker: Broker,
   config: AlertSettings,

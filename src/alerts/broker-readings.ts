@@ -115,7 +115,7 @@ export function replicaReadings(all: readonly BrokerSummary[], open: readonly Al
   ]
 }
 
-/** A replica's name in alerts. A connected RocketMQ slave is named by host only, as its connection's port changes. */
+/** Returns a replica's name in alerts. A RocketMQ slave is named by host only, as its connection's port changes. */
 function subjectOf({ address = '', id, isUp, member }: BrokerSummary): string {
   return member ?? (id === undefined && isUp ? hostOf(address) : address)
 }

@@ -11,7 +11,7 @@ import { GROUPS } from '../protocol/catalogue/groups.ts'
 import { MACHINES } from '../protocol/catalogue/machines.ts'
 import type { AlertReading } from './reading.ts'
 
-/** How many broker groups report a missing catalogue keeper. Hundreds of equal alerts would hide the others. */
+/** At most this many broker groups raise an alert for a missing catalogue keeper, to avoid a flood of duplicates. */
 const REPORTERS_MAX = 3
 
 /**
@@ -33,7 +33,7 @@ export async function catalogueReadings(
   const solved = open.flatMap(({ kind: name, subject }): AlertReading[] => {
     const kind = CATALOGUE_ALERT_KINDS.find((each) => each === name)
     const lasts = kind && found.some((each) => each.kind === kind && each.subject === subject)
-    // A former keeper does not mark these alerts as solved: the new keeper raises its own.
+    // Only the current keeper may resolve alerts about other groups: a former keeper no longer watches them.
     const isWatched = catalogue.isKeeper || kind === 'keeperDown'
     return kind && isWatched && !lasts ? [{ kind, subject, state: 'fine' }] : []
   })
@@ -51,7 +51,7 @@ async function problemsSeenBy(catalogue: Catalogue): Promise<TopologyProblem[]> 
   return reason && reportersOf(catalogue, keeper).includes(group) ? [keeperDownProblem(keeper, reason)] : []
 }
 
-/** Picks the groups that report a keeper outage, on different machines: groups beside the keeper often fail with it. */
+/** Picks the broker groups that alert on a keeper outage, from different machines so that they do not fail together. */
 function reportersOf(catalogue: Catalogue, keeper: string): string[] {
   const others = [...catalogue.all(GROUPS)]
     .filter(([name, { state }]) => name !== keeper && state !== 'drained')

@@ -1,5 +1,5 @@
 import type { BrokerAddress } from '../admin/cluster/servers.ts'
-import { ternmq } from '../admin/output/shell-words.ts'
+import { ternmqCommand } from '../admin/output/shell-words.ts'
 import { deadLetterProblems, noMembersProblems, unreadText } from '../admin/reports/group-problems.ts'
 import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
@@ -11,7 +11,7 @@ export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadL
 
 type Limits = Pick<AlertSettings, 'alertBacklogMessages' | 'alertBacklogAgeMs' | 'alertDeadLetters'>
 
-/** Returns a consumer group's readings, from the report that `cluster problems` would get from this broker. */
+/** Returns the health check results for a consumer group, computed from this broker's report on the group. */
 export function groupReadings(broker: BrokerAddress, report: GroupReport, limits: Limits): AlertReading[] {
   const subject = report.group
   const summary = summaryOf(subject, [{ broker, report }])
@@ -39,7 +39,7 @@ function backlogState(summary: GroupSummary, limits: Limits): AlertReading['stat
       ? { value: lag, limit: alertBacklogMessages, unit: 'messages' }
       : { value: Math.floor(ageMs / 1000), limit: Math.floor(alertBacklogAgeMs / 1000), unit: 'seconds' }
   const finding = `Group ${group} has ${unreadText(summary)}.`
-  return { severity: 'warning', ...figures, finding, command: ternmq('group', 'queues', group) }
+  return { severity: 'warning', ...figures, finding, command: ternmqCommand('group', 'queues', group) }
 }
 
 function deadLetterState(summary: GroupSummary, limit: number): AlertReading['state'] {

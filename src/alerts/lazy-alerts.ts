@@ -7,7 +7,7 @@ import type { AlertWatch, AlertWatchParts } from './alert-watch.ts'
 /** Runs the periodic alert checks, and loads their code on first use. Survives role changes of the broker. */
 export class LazyAlerts implements Alerting {
   readonly #parts: AlertWatchParts
-  #watch: AlertWatch | undefined
+  #alertWatch: AlertWatch | undefined
   #timer: Timer | undefined
   /** The last check's error, kept so that only a changed error is logged as a warning. */
   #lastError: string | undefined
@@ -22,7 +22,7 @@ export class LazyAlerts implements Alerting {
     const tables = broker ? [broker.ownAlerts, ...(broker.role.isSlave ? [] : [broker.alerts])] : []
     const open = new Map<string, number>()
     for (const { kind } of tables.flatMap((table) => table.open)) open.set(kind, (open.get(kind) ?? 0) + 1)
-    return { open, waiting: 0, failedDeliveries: 0, dropped: 0, ...this.#watch?.deliveries }
+    return { open, waiting: 0, failedDeliveries: 0, dropped: 0, ...this.#alertWatch?.deliveryCounts }
   }
 
   async list(countMax: number): Promise<AlertList> {
@@ -42,14 +42,14 @@ export class LazyAlerts implements Alerting {
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
-    await this.#watch?.stop()
+    await this.#alertWatch?.stop()
   }
 
   async #loadWatch(): Promise<AlertWatch> {
     const { AlertWatch } = await import('./alert-code.ts')
-    this.#watch ??= new AlertWatch(this.#parts)
-    if (this.#isStopped) await this.#watch.stop()
-    return this.#watch
+    this.#alertWatch ??= new AlertWatch(this.#parts)
+    if (this.#isStopped) await this.#alertWatch.stop()
+    return this.#alertWatch
   }
 
   async #check(): Promise<void> {

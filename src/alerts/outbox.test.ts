@@ -51,7 +51,7 @@ class Delivery {
 
   async add(alerts: readonly Alert[], thenMs = 0): Promise<void> {
     for (const alert of alerts) this.table.add(alert)
-    this.outbox.wake()
+    this.outbox.startDelivery()
     await this.clock.advance(thenMs)
     await this.clock.settle()
   }

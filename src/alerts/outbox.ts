@@ -9,7 +9,7 @@ const RETRY_MS_MAX = 300_000
 /** The limit, per table, of alerts that have already ended but were never sent to the webhook. */
 const UNSENT_ENDED_ALERTS_MAX = 1000
 
-/** How long shutdown waits for the webhook's response. Without one, the next start resends the notices. */
+/** How long shutdown waits for a running webhook request. If it does not finish, the next start resends the notices. */
 const STOP_WAIT_MS = 500
 
 interface OutboxParts {
@@ -19,11 +19,11 @@ interface OutboxParts {
   readonly webhook: Webhook
   /** Returns the alert tables that this broker may write in its current role. */
   readonly tables: () => readonly AlertTable[]
-  /** Whether a table's changes are replicated, so that no other broker would raise the same alerts again. */
+  /** Whether Raft has committed a table's alerts, so that after a failover no other broker would send them again. */
   readonly isCommitted: (table: AlertTable) => boolean
 }
 
-/** A notice, and the alert that it belongs to. */
+/** A notification that waits for delivery to the webhook, with the alert that it belongs to. */
 interface PendingNotice {
   readonly table: AlertTable
   readonly number: number
@@ -40,8 +40,8 @@ export class Outbox {
   #sending: Promise<void> | undefined
   /** The notices in the running webhook request. */
   #batch: readonly PendingNotice[] = []
-  #retry: Timer | undefined
-  #failures = 0
+  #retryTimer: Timer | undefined
+  #failureCount = 0
   #isStopped = false
 
   constructor(parts: OutboxParts) {
@@ -57,10 +57,10 @@ export class Outbox {
   }
 
   /** Starts a delivery if none is running or scheduled. Call this after an alert table has changed. */
-  wake(): void {
+  startDelivery(): void {
     if (this.#isStopped) return
     for (const table of this.#parts.tables()) this.#dropExcessAlerts(table)
-    if (this.#sending || this.#retry) return
+    if (this.#sending || this.#retryTimer) return
     this.#batch = this.#nextBatch()
     if (this.#batch.length > 0) this.#sending = this.#send()
   }
@@ -68,7 +68,7 @@ export class Outbox {
   async stop(): Promise<void> {
     const { clock, webhook } = this.#parts
     this.#isStopped = true
-    this.#retry?.cancel()
+    this.#retryTimer?.cancel()
     const timer = clock.after(STOP_WAIT_MS, () => webhook.abort())
     await this.#sending
     timer.cancel()
@@ -123,18 +123,18 @@ export class Outbox {
       if (alert && notice.status === 'firing') table.set(number, { ...alert, isSent: true })
       else if (alert) table.delete(number)
     }
-    if (this.#failures > 0) log.info({ failures: this.#failures }, 'the webhook accepts alerts again')
-    this.#failures = 0
-    this.wake()
+    if (this.#failureCount > 0) log.info({ failures: this.#failureCount }, 'the webhook accepts alerts again')
+    this.#failureCount = 0
+    this.startDelivery()
   }
 
   #scheduleRetry(failure: string): void {
     const { clock, log, webhook } = this.#parts
-    if (this.#failures === 0) log.warn({ failure }, 'could not deliver alerts to the webhook; retrying')
-    const backoffMs = Math.min(RETRY_MS_MIN * 2 ** this.#failures++, RETRY_MS_MAX)
-    this.#retry = clock.after(Math.max(backoffMs, webhook.pauseMs), () => {
-      this.#retry = undefined
-      this.wake()
+    if (this.#failureCount === 0) log.warn({ failure }, 'could not deliver alerts to the webhook; retrying')
+    const backoffMs = Math.min(RETRY_MS_MIN * 2 ** this.#failureCount++, RETRY_MS_MAX)
+    this.#retryTimer = clock.after(Math.max(backoffMs, webhook.pauseMs), () => {
+      this.#retryTimer = undefined
+      this.startDelivery()
     })
   }
 }

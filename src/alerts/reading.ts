@@ -11,7 +11,7 @@ export type Finding = Pick<Alert, 'severity' | 'value' | 'limit' | 'unit' | 'fin
 export interface AlertReading {
   readonly kind: AlertKind
   readonly subject: string
-  /** `undecided` neither raises nor ends an alert: the value is just below its limit, or unknown. */
+  /** The check's result. `undecided` (just below the limit, or unknown) neither raises nor ends an alert. */
   readonly state: Finding | 'undecided' | 'fine'
 }
 
@@ -35,7 +35,7 @@ export function stateBelowLimit(ratio: number): AlertReading['state'] {
   return ratio < RECOVERY_RATIO ? 'fine' : 'undecided'
 }
 
-/** Returns one reading per alert kind: the problem of that kind, or else `fine`. */
+/** Returns one check result per alert kind: the problem of that kind, or else `fine`. */
 export function readingsOf(
   kinds: readonly AlertKind[],
   subject: string,

@@ -13,10 +13,10 @@ export interface WebhookFormat {
 
 type FormatName = Exclude<AlertSettings['alertFormat'], 'auto'>
 
-/** Chat services limit the message rate, so an alert storm becomes one message that only counts most notices. */
+/** Maximum alert notices per chat message. Chat services limit the rate, so a burst is summarized in one message. */
 const CHAT_BATCH_MAX = 1000
 
-/** The bytes for notice lines in a chat message. WeCom accepts 2,048 in total, and the summary needs the rest. */
+/** Maximum bytes of alert lines in a chat message. WeCom accepts 2,048 in total, and the summary needs the rest. */
 const LINES_BYTES_MAX = 1400
 const LINE_LENGTH_MAX = 450
 

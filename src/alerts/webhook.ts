@@ -19,7 +19,7 @@ export class Webhook {
   /** Why the last delivery failed. Undefined if it succeeded. */
   failure: string | undefined
   readonly #parts: WebhookParts
-  readonly #attempts = new Set<AbortController>()
+  readonly #runningRequests = new Set<AbortController>()
   #pauseEndMs = 0
 
   constructor(parts: WebhookParts) {
@@ -45,7 +45,7 @@ export class Webhook {
       return `the receiver has asked for a pause, which ends in ${Math.ceil(this.pauseMs / 1000)} s`
     const attempt = new AbortController()
     const timer = clock.after(TIMEOUT_MS, () => attempt.abort(`no response within ${TIMEOUT_MS / 1000} s`))
-    this.#attempts.add(attempt)
+    this.#runningRequests.add(attempt)
     const failure = await post(url, JSON.stringify(format.body(notices)), attempt.signal).then(
       (posted) => {
         const refusal = rejectionReasonOf(posted, format)
@@ -55,7 +55,7 @@ export class Webhook {
       },
       (error: unknown) => (attempt.signal.aborted ? String(attempt.signal.reason) : failureOf(error)),
     )
-    this.#attempts.delete(attempt)
+    this.#runningRequests.delete(attempt)
     timer.cancel()
     if (failure !== undefined) this.failedCount++
     this.failure = failure
@@ -64,7 +64,7 @@ export class Webhook {
 
   /** Aborts all running deliveries. */
   abort(): void {
-    for (const attempt of this.#attempts) attempt.abort('the broker stops')
+    for (const attempt of this.#runningRequests) attempt.abort('the broker stops')
   }
 }
 

@@ -3,8 +3,8 @@ import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../protocol/model/names.ts'
 import type { Access, Action } from './policy.ts'
 
 /**
- * Returns the access that a topic requires. A retry topic maps to its group, and a lite topic to its parent topic.
- * `%RETRY%group+topic` also names a topic.
+ * Returns the permission needed to use a topic. A retry topic, even one named `%RETRY%group+topic`, needs the
+ * permission on its group, and a lite topic the one on its parent topic.
  */
 export function topicAccess(topic: string, anyOf: readonly Action[]): Access {
   if (isRetryTopic(topic))
@@ -21,7 +21,7 @@ export function consumingAccess(topicName: string, groupName: string, anyOf: rea
   const own = RETRY_TOPIC_PREFIX + groupName
   if (topicName === own) return [groupAccess(groupName, anyOf)]
   const isOwn = topicName.startsWith(`${own}_`) || topicName.startsWith(`${own}+`)
-  // The name is ambiguous: group a's retry topic for topic b has the same name as group a_b's retry topic.
+  // For `%RETRY%a_b`, also require access to topic b: the name could equally be the retry topic of a group a_b.
   const ofTopic = isOwn ? topicName.slice(own.length + 1) : topicName
   return [topicAccess(ofTopic, anyOf), groupAccess(groupName, anyOf)]
 }

@@ -7,10 +7,7 @@ import type { UserDirectory } from './user-directory.ts'
 import type { UserReplication } from './user-replication.ts'
 import type { UserTable } from './user-table.ts'
 
-/**
- * Format feature to mark as used before password hashes are stored. Users are outside the broker's tables, so the
- * caller must do that.
- */
+/** The storage format feature for users with password hashes. Callers must mark it as used before storing any. */
 export const HASHED_USERS: FormatFeature = { name: 'hashed-users', level: 4 }
 
 /** The users and policies of a process, for the gateways that manage them. */
@@ -22,7 +19,7 @@ export interface AccountAdmin {
   readonly authority: Authority
   /** Whether ACL policies are enforced. */
   readonly isAuthorizing: boolean
-  /** Set if the user tables are replicated, which requires `haSecret`. */
+  /** Batches the replication of user changes. Set only if users are replicated, which requires `haSecret`. */
   readonly copies: Pick<UserReplication, 'hold' | 'release'> | undefined
 }
 

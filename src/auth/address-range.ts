@@ -7,9 +7,9 @@ interface AddressRange {
   readonly bits: number | undefined
 }
 
-/** Cache of parsed ranges. Every request checks the same few, and parsing costs more than storing a message. */
+/** Cache of parsed IP ranges, because every request checks the same few, and parsing is slow. */
 const parsedRanges = new Map<string, AddressRange>()
-const PARSED_MAX = 16_384
+const CACHED_RANGES_MAX = 16_384
 
 /** Whether a text is an IP address or a CIDR range. */
 export function isAddressRange(text: string): boolean {
@@ -39,7 +39,7 @@ function rangeOf(text: string): AddressRange | undefined {
   if (known) return known
   const range = parseRange(text)
   if (!range) return undefined
-  if (parsedRanges.size >= PARSED_MAX) parsedRanges.clear()
+  if (parsedRanges.size >= CACHED_RANGES_MAX) parsedRanges.clear()
   parsedRanges.set(copiedString(text), range)
   return range
 }

@@ -26,7 +26,7 @@ export interface Verdict {
 export interface Principal {
   readonly name: string
   readonly secret: string
-  /** Set for a user who has only password hashes. No client knows such a user's `secret`. */
+  /** Set if only hashes of the user's password are stored. `secret` is then random, and no client knows it. */
   readonly hashes?: PasswordHashes | undefined
   /** Whether everything is allowed, including changes of permissions. */
   readonly isSuper: boolean
@@ -43,7 +43,7 @@ export interface Principal {
   denies?(access: Access, sourceIp: string): boolean
   /** Whether any topic has an explicit Deny for one of these actions. Default: false. */
   deniesSomeTopic?(anyOf: readonly Action[], sourceIp: string): boolean
-  /** Returns the result of `mayDo` with its reason. */
+  /** Decides whether the access is allowed from this address, and returns the decision with its reason. */
   verdict(access: Access, sourceIp: string): Verdict
   /** Returns why all requests from this IP address are refused, or undefined if they are not. */
   refusal(sourceIp: string): string | undefined
@@ -81,7 +81,7 @@ export class UserAuthority implements Authority {
   }
 }
 
-/** Authority for the virtual host users only. They exist even without `authenticationEnabled`. */
+/** Finds only the users of AMQP virtual hosts, who exist even without `authenticationEnabled`. */
 export class VhostUserAuthority extends UserAuthority {
   constructor(users: UserTable, acls: AclTable) {
     super(users, acls, true)

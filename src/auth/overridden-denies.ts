@@ -36,10 +36,7 @@ function coversAction(wide: PolicyEntry, { actions }: PolicyEntry): boolean {
   return wide.actions.some((action) => action === 'All' || actions.includes(action))
 }
 
-/**
- * Whether an address range of `wide` contains one of the other entry. Of two overlapping ranges, one contains the
- * other.
- */
+/** Whether one of the IP ranges of the policy entry `wide` contains one of the other entry's ranges. */
 function coversAddress(wide: PolicyEntry, { sourceIps }: PolicyEntry): boolean {
   const contains = (range: string): boolean =>
     sourceIps.some((each) => isInRange(each.replace(/\/.*/, ''), range))

@@ -16,8 +16,8 @@ export class PatternIndex<Entry extends { readonly resource: ResourcePattern }> 
     }
   }
 
-  /** Returns the entries with exactly this name, of any resource type. They take precedence over wildcards. */
-  named(name: string): readonly Entry[] | undefined {
+  /** Returns the ACL entries for exactly this resource name, of any resource type, without wildcard entries. */
+  entriesNamed(name: string): readonly Entry[] | undefined {
     return this.#byName.get(name)
   }
 

@@ -58,9 +58,9 @@ export class PlainAccounts implements Authority {
 
   /**
    * Returns a copy in which the account at an index is replaced, added or, without `account`, deleted.
-   * @throws as `add`
+   * @throws MqError badSetting for an invalid account
    */
-  spliced(index: number, account: PlainAccount | undefined): PlainAccounts {
+  withAccountAt(index: number, account: PlainAccount | undefined): PlainAccounts {
     const copy = new PlainAccounts([])
     copy.#accounts = [...this.#accounts]
     copy.#principals = new Map(this.#principals)
@@ -86,9 +86,9 @@ class PlainPrincipal implements Principal {
   readonly name: string
   readonly secret: string
   readonly isSuper: boolean
-  readonly #remote: RemotePattern | undefined
+  readonly #allowedAddresses: RemotePattern | undefined
   readonly #perms: Readonly<Record<'Topic' | 'Group', ReadonlyMap<string, Perm>>>
-  readonly #defaults: Readonly<Record<'Topic' | 'Group', Perm>>
+  readonly #defaultPerms: Readonly<Record<'Topic' | 'Group', Perm>>
 
   constructor(account: PlainAccount) {
     const { accessKey, secretKey, admin, whiteRemoteAddress } = account
@@ -101,26 +101,27 @@ class PlainPrincipal implements Principal {
     this.name = accessKey
     this.secret = secretKey
     this.isSuper = admin
-    this.#remote = whiteRemoteAddress.trim() === '' ? undefined : new RemotePattern(whiteRemoteAddress)
+    this.#allowedAddresses =
+      whiteRemoteAddress.trim() === '' ? undefined : new RemotePattern(whiteRemoteAddress)
     this.#perms = {
       Topic: withAliases('Topic', permTable(accessKey, account.topicPerms)),
       Group: withAliases('Group', permTable(accessKey, account.groupPerms)),
     }
-    this.#defaults = {
+    this.#defaultPerms = {
       Topic: permOf(accessKey, account.defaultTopicPerm || 'DENY'),
       Group: permOf(accessKey, account.defaultGroupPerm || 'DENY'),
     }
   }
 
   get dependsOnAddress(): boolean {
-    return this.#remote !== undefined
+    return this.#allowedAddresses !== undefined
   }
 
-  /** Any permission for a topic or group includes reading its properties. Only admins may create and change them. */
+  /** Whether the access is allowed. Pub or Sub also allows reading settings; only admins may change them. */
   mayDo({ resource: { type, name }, anyOf }: Access): boolean {
     if (this.isSuper) return true
     if (type !== 'Topic' && type !== 'Group') return false
-    const perm = this.#perms[type].get(name) ?? this.#defaults[type]
+    const perm = this.#perms[type].get(name) ?? this.#defaultPerms[type]
     return anyOf.some((action: Action) =>
       action === 'Get' ? perm.length > 0 : (action === 'Pub' || action === 'Sub') && perm.includes(action),
     )
@@ -147,7 +148,7 @@ class PlainPrincipal implements Principal {
     if ((type !== 'Topic' && type !== 'Group') || !isForAll)
       return { isAllowed, reason: `only admins may do this, and account ${this.name} is not an admin` }
     const own = this.#perms[type].get(name)
-    const perm = (own ?? this.#defaults[type]).join('|').toUpperCase() || 'DENY'
+    const perm = (own ?? this.#defaultPerms[type]).join('|').toUpperCase() || 'DENY'
     return {
       isAllowed,
       reason: `account ${this.name} of plain_acl.yml ${isAllowed ? 'has' : 'lacks'} this permission`,
@@ -156,7 +157,7 @@ class PlainPrincipal implements Principal {
   }
 
   refusal(sourceIp: string): string | undefined {
-    if (!this.#remote || this.#remote.matches(sourceIp)) return undefined
+    if (!this.#allowedAddresses || this.#allowedAddresses.matches(sourceIp)) return undefined
     return `account ${this.name} must not be used from ${sourceIp}`
   }
 }

@@ -67,7 +67,7 @@ export function hasTopicDeny(policies: Policies, anyOf: readonly Action[], sourc
   const isSuch = (entry: PolicyEntry): boolean =>
     entry.decision === 'Deny' &&
     (entry.resource.type === 'Topic' || entry.resource.type === 'Any') &&
-    anyOf.some((action) => applies(entry, action, sourceIp))
+    anyOf.some((action) => entryApplies(entry, action, sourceIp))
   return POLICY_TYPES.some((type) => policies.get(type)?.some(isSuch))
 }
 
@@ -96,27 +96,27 @@ function entryFor(
     const entries = policies.get(type)
     if (!entries) continue
     const index = indexOf(entries)
-    const named = index.named(resource.name)
+    const named = index.entriesNamed(resource.name)
     const found =
-      (named && firstFor(named, resource, action, sourceIp)) ??
-      firstFor(index.wildcards, resource, action, sourceIp)
+      (named && firstMatchingEntry(named, resource, action, sourceIp)) ??
+      firstMatchingEntry(index.wildcards, resource, action, sourceIp)
     if (found) return { type, entry: found }
   }
   return undefined
 }
 
-function firstFor(
+function firstMatchingEntry(
   entries: readonly PolicyEntry[],
   resource: Resource,
   action: Action,
   sourceIp: string,
 ): PolicyEntry | undefined {
   for (const entry of entries)
-    if (matchesResource(entry.resource, resource) && applies(entry, action, sourceIp)) return entry
+    if (matchesResource(entry.resource, resource) && entryApplies(entry, action, sourceIp)) return entry
   return undefined
 }
 
-/** Cached index per entry list. A policy change creates a new list, so an index is never stale. */
+/** Cached lookup index for each list of ACL entries. A policy change creates a new list, so none is ever stale. */
 const indexes = new WeakMap<readonly PolicyEntry[], PatternIndex<PolicyEntry>>()
 
 function indexOf(entries: readonly PolicyEntry[]): PatternIndex<PolicyEntry> {
@@ -137,7 +137,7 @@ export function policyText(
   return type === 'Default' ? `${text} (Default)` : text
 }
 
-function applies({ actions, sourceIps }: PolicyEntry, action: Action, sourceIp: string): boolean {
+function entryApplies({ actions, sourceIps }: PolicyEntry, action: Action, sourceIp: string): boolean {
   if (!actions.includes('All') && !actions.includes(action)) return false
   for (const range of sourceIps) if (isInRange(sourceIp, range)) return true
   return sourceIps.length === 0
@@ -149,8 +149,8 @@ function compareEntries(one: PolicyEntry, other: PolicyEntry): number {
 }
 
 /**
- * Returns the policies with `added`, whose entries replace those for the same resource, by name or by alias. If `added`
- * has both spellings, both stay, so that no stored Deny is lost.
+ * Returns the policies with `added`, whose entries replace those for the same resource, by Kafka name or by alias. If
+ * `added` has both the name and the alias, both stay, so that no Deny is lost.
  */
 export function withEntries(policies: Policies, added: Policies): Policies {
   const merged = new Map(policies)
@@ -169,7 +169,7 @@ export function withEntries(policies: Policies, added: Policies): Policies {
   return merged
 }
 
-/** Returns the policies without a resource's entry. Tries the exact spelling first, then its alias. */
+/** Returns the policies without a resource's entry. Looks for the name as written first, then for its alias. */
 export function withoutEntry(policies: Policies, type: PolicyType, resource: ResourcePattern): Policies {
   const entries = policies.get(type) ?? []
   const others = (textOf: (pattern: ResourcePattern) => string): PolicyEntry[] => {
@@ -186,12 +186,12 @@ export function withoutEntry(policies: Policies, type: PolicyType, resource: Res
 
 /** @throws MqError invalidParameter */
 export function parseAction(text: string): Action {
-  return wordOf('action', ACTIONS, text)
+  return parseEnumValue('action', ACTIONS, text)
 }
 
 /** @throws MqError invalidParameter */
 export function parsePolicyType(text: string | undefined): PolicyType {
-  return text === undefined || text === '' ? 'Custom' : wordOf('policy type', POLICY_TYPES, text)
+  return text === undefined || text === '' ? 'Custom' : parseEnumValue('policy type', POLICY_TYPES, text)
 }
 
 /**
@@ -233,7 +233,7 @@ function readEntry(fields: JsonFields): PolicyEntry {
     resource: parseResourcePattern(fields.text('resource')),
     actions,
     sourceIps,
-    decision: wordOf('decision', DECISIONS, fields.text('decision')),
+    decision: parseEnumValue('decision', DECISIONS, fields.text('decision')),
   }
 }
 
@@ -253,7 +253,7 @@ export function aclJson({ subject, policies }: Acl): FastJsonObject {
   }
 }
 
-function wordOf<Word extends string>(what: string, words: readonly Word[], text: string): Word {
+function parseEnumValue<Word extends string>(what: string, words: readonly Word[], text: string): Word {
   const word = words.find((candidate) => candidate.toLowerCase() === text.toLowerCase())
   if (word !== undefined) return word
   throw new MqError(

@@ -27,7 +27,7 @@ function matcherOf(text: string): (ip: string) => boolean {
   if (last) return anyOf((last[2] ?? '').split(',').map((byte) => matcherOf(`${last[1]}${byte}`)))
   if (text.includes(',')) return anyOf(text.split(',').map((part) => matcherOf(part.trim())))
   const bytes = text.split('.').map(boundsOf)
-  if (bytes.length === 4 && bytes.every((bounds) => bounds !== undefined)) return withinBytes(bytes)
+  if (bytes.length === 4 && bytes.every((bounds) => bounds !== undefined)) return byteRangeMatcher(bytes)
   throw new MqError('badSetting', `"${text.slice(0, 100)}" is not an IP address or a pattern of addresses`)
 }
 
@@ -35,7 +35,7 @@ function anyOf(matchers: readonly ((ip: string) => boolean)[]): (ip: string) => 
   return (ip) => matchers.some((isMatch) => isMatch(ip))
 }
 
-function withinBytes(bounds: readonly (readonly [number, number])[]): (ip: string) => boolean {
+function byteRangeMatcher(bounds: readonly (readonly [number, number])[]): (ip: string) => boolean {
   return (ip) => {
     const bytes = addressBytesOf(ip)
     if (!bytes || ip.includes(':')) return false

@@ -14,7 +14,7 @@ export interface ResourcePattern {
   readonly kind: PatternKind
   /** The resource name as written in the policy. '' matches all names. */
   readonly name: string
-  /** Only if `name` is a Kafka name that the broker stores under an alias. The pattern matches both. */
+  /** The stored alias, if `name` is a Kafka name that the broker stores under one. The pattern matches both. */
   readonly alias?: string
 }
 
@@ -38,7 +38,7 @@ export function parseResourcePattern(text: string): ResourcePattern {
     )
   }
   if (name === '*') return { type, kind: 'any', name: '' }
-  // such a name would look like a pattern, but be compared literally
+  // Reject a `*` before the end: the name would look like a pattern, but be compared literally.
   if (name.slice(0, -1).includes('*')) {
     throw new MqError(
       'invalidParameter',

@@ -15,7 +15,7 @@ export interface SaltedHash {
 }
 
 export function saltedHashOf(password: string, random: Random): SaltedHash {
-  const text = hashed('sha256', random.bytes(SALT_BYTES), password).toString('base64')
+  const text = saltAndDigest('sha256', random.bytes(SALT_BYTES), password).toString('base64')
   return { algorithm: 'sha256', text }
 }
 
@@ -28,10 +28,10 @@ export function checkSaltedHash({ algorithm, text }: SaltedHash): void {
 
 export function matchesHash({ algorithm, text }: SaltedHash, password: string): boolean {
   const stored = Buffer.from(text, 'base64')
-  const given = hashed(algorithm, stored.subarray(0, SALT_BYTES), password)
+  const given = saltAndDigest(algorithm, stored.subarray(0, SALT_BYTES), password)
   return given.length === stored.length && timingSafeEqual(given, stored)
 }
 
-function hashed(algorithm: SaltedHash['algorithm'], salt: Buffer, password: string): Buffer {
+function saltAndDigest(algorithm: SaltedHash['algorithm'], salt: Buffer, password: string): Buffer {
   return Buffer.concat([salt, createHash(algorithm).update(salt).update(password).digest()])
 }

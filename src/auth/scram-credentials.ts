@@ -12,13 +12,13 @@ export interface ScramCredential {
   readonly serverKey: Buffer
 }
 
-/** A user's SCRAM credentials by hash function. Each can be for a different password. With none, login fails. */
+/** A user's SCRAM credentials by hash function. They may be for different passwords. Without any, SCRAM login fails. */
 export type ScramCredentials = { readonly [Hash in ScramHash]?: ScramCredential | undefined }
 
-/** Only virtual host logins accept the `salted` hash, so an imported user gains access to no other protocol. */
+/** A user's password hashes. Only virtual host logins accept RabbitMQ's `salted` hash; other protocols do not. */
 export type PasswordHashes = ScramCredentials & { readonly salted?: SaltedHash }
 
-/** Serializes credentials deterministically. The text allows password guessing, so it must be encrypted. */
+/** Serializes password hashes deterministically. The text allows offline password guessing, so it must be encrypted. */
 export function credentialsText(credentials: PasswordHashes): string {
   const hashes = SCRAM_HASHES.flatMap((hash) => {
     const one = credentials[hash]

@@ -4,7 +4,7 @@ import type { Random } from '../base/host.ts'
 import type { Principal } from './authority.ts'
 import type { ScramCredential, ScramHash } from './scram-credentials.ts'
 
-/** The minimum of RFC 7677, and Kafka's default. Kafka's clients refuse fewer. */
+/** The PBKDF2 iteration count for SCRAM: RFC 7677's minimum and Kafka's default. Kafka's clients refuse fewer. */
 export const SCRAM_ITERATIONS = 4096
 
 const KEY_BYTES: Readonly<Record<ScramHash, number>> = { sha256: 32, sha512: 64 }
@@ -21,12 +21,12 @@ type Salting = Pick<ScramCredential, 'salt' | 'iterations'>
  */
 export class ScramKeys {
   /** Cached keys from successful logins. Changing a user creates a new object, so no entry is stale. */
-  readonly proven: Readonly<Record<ScramHash, WeakMap<Principal, ScramKey>>> = {
+  readonly verifiedKeys: Readonly<Record<ScramHash, WeakMap<Principal, ScramKey>>> = {
     sha256: new WeakMap(),
     sha512: new WeakMap(),
   }
   readonly #saltKey: Buffer
-  #last: Promise<unknown> = Promise.resolve()
+  #lastDerivation: Promise<unknown> = Promise.resolve()
 
   constructor(random: Random) {
     this.#saltKey = random.bytes(32)
@@ -55,8 +55,8 @@ export class ScramKeys {
 
   /** Queues any key derivation, so that only one runs at a time. */
   enqueue<Key>(derive: () => Promise<Key>, isWanted: () => boolean): Promise<Key | undefined> {
-    const derived = this.#last.then(() => (isWanted() ? derive() : undefined))
-    this.#last = Promise.allSettled([derived]).then(() => undefined)
+    const derived = this.#lastDerivation.then(() => (isWanted() ? derive() : undefined))
+    this.#lastDerivation = Promise.allSettled([derived]).then(() => undefined)
     return derived
   }
 }

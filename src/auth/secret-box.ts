@@ -10,7 +10,7 @@ const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const CIPHER = 'aes-256-gcm'
 
-/** Identifies the format, so that it can change later. */
+/** The prefix of every encrypted secret. It names the format, so that the format can change later. */
 const PREFIX = 'gcm1:'
 
 const KEY_CODEC = {
@@ -56,7 +56,7 @@ export class SecretBox {
 
   /** @throws MqError storeUnreadable if the content is not that of a key file */
   static ofFile(content: Buffer): Pick<SecretBox, 'open' | 'sealDeterministically'> {
-    // `open` and `sealStably` use no random bytes, so a stub is enough.
+    // Decrypting and deterministic encryption need no random bytes, so a stub generator is enough.
     return new SecretBox(KEY_CODEC.decode(content), { bytes: () => Buffer.alloc(0) })
   }
 

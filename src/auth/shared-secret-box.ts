@@ -26,13 +26,13 @@ export class SharedSecretBox {
     this.prefix = `${this.#derive('id').toString('hex', 0, 4)}:`
   }
 
-  isCurrent(sealed: string): boolean {
+  usesCurrentKey(sealed: string): boolean {
     return sealed.startsWith(this.prefix)
   }
 
-  /** Lets `open` accept a ciphertext that this server decrypted before its inner credentials changed. */
-  remember(sealed: string, { hashes, password }: Secrets): void {
-    if (!this.isCurrent(sealed)) this.#secretsOfOldKeys.set(sealed, hashes ? { hashes } : { password })
+  /** Caches a decrypted secret, so that its ciphertext still opens after the servers' shared credentials change. */
+  cacheDecrypted(sealed: string, { hashes, password }: Secrets): void {
+    if (!this.usesCurrentKey(sealed)) this.#secretsOfOldKeys.set(sealed, hashes ? { hashes } : { password })
   }
 
   seal(username: string, { hashes, password }: Secrets): string {
@@ -42,7 +42,7 @@ export class SharedSecretBox {
 
   /** @returns undefined if the ciphertext is damaged or was encrypted with another key */
   open(sealed: string): Secrets | undefined {
-    if (!this.isCurrent(sealed)) return this.#secretsOfOldKeys.get(sealed)
+    if (!this.usesCurrentKey(sealed)) return this.#secretsOfOldKeys.get(sealed)
     try {
       const text = this.#boxFor('').open(sealed.slice(this.prefix.length))
       return text.startsWith(PASSWORD)

@@ -16,7 +16,7 @@ export const USERS_PER_COMMIT = 100
  */
 export type UserEdit = (tables: UserTables, username: string) => void
 
-/** Which servers a change must reach. `live` tolerates unreachable ones, for changes that revoke nothing. */
+/** Which servers a user change must reach: `all`, or only the `live` ones, which is enough if it revokes nothing. */
 type RequiredServers = 'all' | 'live'
 
 interface UserDraft {
@@ -39,7 +39,7 @@ interface UserDirectoryParts extends UserTables {
   readonly secret?: string | undefined
 }
 
-/** An edit's temporary tables are never stored, so they need no encryption. */
+/** A stub cipher for the temporary tables in which a user is edited, which are never stored. */
 const NO_ENCRYPTION = { newSecret: (): string => '', open: String, seal: String }
 
 /** The single place where all protocols change users and policies. Reads go directly to the tables. */
@@ -49,32 +49,32 @@ export class UserDirectory {
   /** Heap budget that is checked for each new user, except users from the settings. Set only with a broker. */
   memory: HeapBudget | undefined
   /**
-   * Users from the settings that are still to be added to the catalogue. The edit is undefined after a start outside a
-   * catalogue.
+   * The users defined in the settings, each with the edit that adds it to the catalogue. The edit is undefined if the
+   * server started outside a catalogue.
    */
   readonly seeds: Map<string, UserEdit | undefined> = new Map()
   onSeed: (usernames: readonly string[]) => void = () => undefined
   readonly tables: UserTables
-  /** Whether the stored users came from a catalogue. They may have been revoked since. */
-  readonly wasShared: boolean
+  /** Whether the users on disk came from a catalogue, which may have revoked some of them since. */
+  readonly wasInCatalogue: boolean
   readonly #parts: UserDirectoryParts
-  #seal: SharedSecretBox | undefined
+  #secretBox: SharedSecretBox | undefined
 
   constructor(parts: UserDirectoryParts) {
     this.tables = parts
     this.#parts = parts
     const users = parts.users.list()
-    this.wasShared = users.some(({ origin }) => origin !== undefined)
-    for (const user of users) if (user.origin) this.seal.remember(user.origin, user)
+    this.wasInCatalogue = users.some(({ origin }) => origin !== undefined)
+    for (const user of users) if (user.origin) this.seal.cacheDecrypted(user.origin, user)
   }
 
-  get isShared(): boolean {
+  get isInCatalogue(): boolean {
     return this.catalogue?.isJoined === true
   }
 
   get seal(): SharedSecretBox {
-    this.#seal ??= new SharedSecretBox(this.#parts.secret ?? '')
-    return this.#seal
+    this.#secretBox ??= new SharedSecretBox(this.#parts.secret ?? '')
+    return this.#secretBox
   }
 
   get entries(): UserEntries {
@@ -92,7 +92,7 @@ export class UserDirectory {
     reach: RequiredServers = 'all',
   ): Promise<undefined> | undefined {
     if (usernames.length === 0) return undefined
-    const count = this.isShared ? USERS_PER_COMMIT : usernames.length
+    const count = this.isInCatalogue ? USERS_PER_COMMIT : usernames.length
     const commit = (): Promise<undefined> | undefined => this.#commit(usernames.slice(0, count), edit, reach)
     const { copies } = this.#parts
     try {
@@ -104,10 +104,11 @@ export class UserDirectory {
     }
   }
 
-  /** Like `change`, for users defined in the settings. A catalogue adds only names that it has never had. */
+  /** Creates the users that the settings define. A catalogue adds only names that it has never had. */
   seed(usernames: readonly string[], edit: UserEdit): Promise<undefined> | undefined {
-    for (const name of usernames) this.seeds.set(name, this.wasShared || this.isShared ? edit : undefined)
-    if (!this.isShared) return this.change(usernames, edit)
+    for (const name of usernames)
+      this.seeds.set(name, this.wasInCatalogue || this.isInCatalogue ? edit : undefined)
+    if (!this.isInCatalogue) return this.change(usernames, edit)
     this.onSeed(usernames)
     return undefined
   }
@@ -129,18 +130,18 @@ export class UserDirectory {
     reach: RequiredServers,
   ): Promise<undefined> | undefined {
     if (this.catalogue)
-      return this.catalogue.change((draft) => this.#draft(draft, usernames, edit), { reach })
+      return this.catalogue.change((draft) => this.#applyEditsToDraft(draft, usernames, edit), { reach })
     for (const name of usernames) edit(this.tables, name)
     return undefined
   }
 
-  #draft(draft: UserDraft, usernames: readonly string[], edit: UserEdit): undefined {
+  #applyEditsToDraft(draft: UserDraft, usernames: readonly string[], edit: UserEdit): undefined {
     let newCount = 0
     for (const name of usernames) {
       const before = draft.get(USERS, name)
       const after = this.entryAfterEdit(name, before, edit)
       if (after && !before) {
-        this.tables.users.checkRoom(++newCount)
+        this.tables.users.checkUserLimit(++newCount)
         if (!this.seeds.has(name)) this.memory?.checkRoomFor('users', newCount * USER_BYTES)
       }
       if (after) draft.set(USERS, name, after)

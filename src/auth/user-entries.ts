@@ -16,17 +16,21 @@ export interface UserTables {
 /** Converts between the local user and policy tables and the catalogue's user entries. */
 export class UserEntries {
   readonly #tables: UserTables
-  readonly #seal: SharedSecretBox
+  readonly #secretBox: SharedSecretBox
 
   constructor(tables: UserTables, seal: SharedSecretBox) {
     this.#tables = tables
-    this.#seal = seal
+    this.#secretBox = seal
   }
 
   get(username: string): UserEntry | undefined {
     const user = this.#tables.users.get(username)
     if (!user) return undefined
-    return { secret: this.#seal.seal(username, user), ...traitsOf(user), ...this.#policiesOf(username) }
+    return {
+      secret: this.#secretBox.seal(username, user),
+      ...nonSecretFieldsOf(user),
+      ...this.#policiesOf(username),
+    }
   }
 
   /**
@@ -53,9 +57,9 @@ export class UserEntries {
       ...readGrants(fields),
     }
     const user = users.get(username)
-    const secret = user && (isShared ? user.origin : this.#seal.seal(username, user))
-    if (user && secret === entry.secret && isSame(traitsOf(user), traits)) return
-    const secrets = this.#seal.open(entry.secret)
+    const secret = user && (isShared ? user.origin : this.#secretBox.seal(username, user))
+    if (user && secret === entry.secret && isSame(nonSecretFieldsOf(user), traits)) return
+    const secrets = this.#secretBox.open(entry.secret)
     const origin = secrets ? entry.secret : UNREADABLE
     users.replace({ username, ...traits, ...(isShared && { origin }) }, secrets ?? { hashes: {} })
   }
@@ -71,7 +75,7 @@ export function deleteUser({ acls, users }: UserTables, username: string): void 
   acls.deleteUser(username)
 }
 
-function traitsOf({ grants, userStatus, userType }: User): FastJsonObject {
+function nonSecretFieldsOf({ grants, userStatus, userType }: User): FastJsonObject {
   return { userType, userStatus, ...(grants && { grants }) }
 }
 

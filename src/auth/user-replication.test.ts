@@ -49,7 +49,7 @@ describe('a user with only hashes', () => {
     const [master, slave] = [replica(), replica()]
     const copied = () => {
       assert.notEqual(slave.copies.digest(), master.copies.digest())
-      slave.copies.take(master.copies.encode())
+      slave.copies.applyFromMaster(master.copies.encode())
       assert.equal(slave.copies.digest(), master.copies.digest())
       return slave.users.get('eve')?.password
     }
@@ -73,16 +73,16 @@ describe('a broker without authentication', () => {
   it('copies only the users of virtual hosts, and leaves the other users of a replica alone', () => {
     const [open, secured] = [replica(true), replica()]
     open.users.create('former', { password: 'pw' })
-    assert.ok(open.copies.isUnused)
+    assert.ok(open.copies.hasNoUsers)
     open.users.create('app', imported)
     secured.users.create('root', { password: 'pw' })
     secured.users.create('gone', imported)
-    secured.copies.take(open.copies.encode())
+    secured.copies.applyFromMaster(open.copies.encode())
     assert.deepEqual(namesOf(secured), ['root', 'app'])
     secured.users.load(fastJsonBytes(secured.users.content()))
     const { grants, hashes } = secured.users.get('app') ?? {}
     assert.deepEqual({ grants, hashes }, imported)
-    open.copies.take(secured.copies.encode())
+    open.copies.applyFromMaster(secured.copies.encode())
     assert.deepEqual(namesOf(open), ['former', 'app'])
   })
 })

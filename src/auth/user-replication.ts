@@ -22,7 +22,7 @@ interface UserReplicationParts {
   readonly secret: string
   readonly clock: Clock
   readonly random: Random
-  /** Whether only virtual host users are replicated. They have no stored passwords. Default: false. */
+  /** Whether only virtual host users, who have hashes instead of passwords, are replicated. Default: false. */
   readonly isPartial?: boolean
 }
 
@@ -33,9 +33,9 @@ interface UserReplicationParts {
 export class UserReplication {
   /** Whether the users were copied from the master. Only the master can change them then. */
   isCopy = false
-  /** Whether each change is replicated immediately, because its response waits until the group has it. */
+  /** Whether each change is replicated without a batching delay, because its response waits for the replicas. */
   isAtOnce = false
-  /** Whether replicas get user changes from the catalogue. They still need a full copy for users in conflict. */
+  /** Whether replicas get user changes from the catalogue, so that single changes are not replicated here. */
   isShared = false
   /** Called after the master's users and policies were applied. */
   onApplied: () => void = () => undefined
@@ -50,7 +50,7 @@ export class UserReplication {
   }
 
   /** Whether there are no users to replicate, as on most brokers without authentication. */
-  get isUnused(): boolean {
+  get hasNoUsers(): boolean {
     return this.#parts.isPartial === true && !this.#parts.users.hasVhostUsers
   }
 
@@ -60,8 +60,8 @@ export class UserReplication {
   }
 
   /** Schedules replication. Must be called after each change to users or policies. */
-  changed(): void {
-    if (this.isShared || this.isUnused) return
+  scheduleReplication(): void {
+    if (this.isShared || this.hasNoUsers) return
     this.#hasBatchedChanges = this.#isBatching
     if (this.#isBatching) return
     if (this.isAtOnce) {
@@ -86,9 +86,9 @@ export class UserReplication {
     }
   }
 
-  /** Replicates the changes that `hold` has deferred. */
+  /** Replicates the user changes whose replication was deferred for batching. */
   release(): void {
-    if (this.#hasBatchedChanges) this.changed()
+    if (this.#hasBatchedChanges) this.scheduleReplication()
   }
 
   /**
@@ -126,7 +126,7 @@ export class UserReplication {
    * Replaces users and policies with those of the master.
    * @throws MqError badBody
    */
-  take(content: Buffer): void {
+  applyFromMaster(content: Buffer): void {
     this.#applyCopy(content)
     this.onApplied()
   }

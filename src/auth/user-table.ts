@@ -48,7 +48,7 @@ export class UserTable {
   }
 
   /** @throws MqError invalidParameter if `newCount` more users would exceed the limit */
-  checkRoom(newCount = 1): void {
+  checkUserLimit(newCount = 1): void {
     if (newCount === 0 || this.size + newCount <= this.countMax) return
     throw new MqError(
       'invalidParameter',
@@ -84,7 +84,7 @@ export class UserTable {
         'password can not be blank. To copy users from TernMQ, set superUsersReadSecrets=true on the source, and name them: copyUser -u',
       )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
-    this.checkRoom()
+    this.checkUserLimit()
     const { grants, userType = 'Normal', userStatus = 'enable' } = given
     this.#put({ username, ...secrets, ...(grants && { grants }), userType, userStatus })
   }
@@ -103,10 +103,10 @@ export class UserTable {
     })
   }
 
-  /** Stores a user that was checked elsewhere. */
+  /** Stores a user without validation, because the caller has already checked it. */
   replace(user: Omit<User, keyof Secrets>, secrets: UserChange): void {
     const before = this.#users.get(user.username)
-    const { hashes, password } = this.#secretsOf(secrets, before) ?? before ?? this.#hashed({})
+    const { hashes, password } = this.#secretsOf(secrets, before) ?? before ?? this.#secretsForHashes({})
     this.#put({ ...user, password, ...(hashes && { hashes }) })
   }
 
@@ -141,21 +141,21 @@ export class UserTable {
   }
 
   /**
-   * Returns the new secrets, or undefined if unchanged. Equal hashes keep their random password, because a new one
-   * would end the user's sessions.
+   * Returns a user's new password or hashes, or undefined if they are unchanged, so that the user's sessions stay
+   * valid.
    */
   #secretsOf({ hashes, password }: UserChange, before?: User): Secrets | undefined {
     if (!hashes) return password === undefined ? undefined : { password }
     const isSame = before?.hashes && credentialsText(before.hashes) === credentialsText(hashes)
-    return isSame ? undefined : this.#hashed(hashes)
+    return isSame ? undefined : this.#secretsForHashes(hashes)
   }
 
-  #hashed(hashes: PasswordHashes): Secrets {
+  #secretsForHashes(hashes: PasswordHashes): Secrets {
     return { hashes, password: this.#box.newSecret() }
   }
 
   #put(user: User): void {
-    // Serialize before changing the table, because this throws without a usable key.
+    // Serialize the user before changing the table, because encrypting the password throws without a usable key.
     const line = `+${writeFastJson(this.#json(user))}`
     this.#users.set(user.username, user)
     this.#hasVhostUsers = isVhostUser(user) || undefined
@@ -180,7 +180,7 @@ export class UserTable {
       username: fields.text('username'),
       ...(hashes === undefined
         ? { password: this.#box.open(fields.text('sealedPassword')) }
-        : this.#hashed(parseCredentials(this.#box.open(hashes)))),
+        : this.#secretsForHashes(parseCredentials(this.#box.open(hashes)))),
       ...readGrants(fields),
       ...(fields.has('origin') && { origin: fields.text('origin') }),
       userType: fields.word('userType', USER_TYPES),

@@ -38,7 +38,7 @@ export class UserView {
     )
   }
 
-  /** Makes the next `follow` compare all users. */
+  /** Makes the next sync with the catalogue compare all users, not only the changed ones. */
   reset(): void {
     this.#appliedRevisions.clear()
   }
@@ -68,7 +68,7 @@ export class UserView {
   }
 
   /** Detaches the users from the catalogue, so that they are local users again. */
-  leave(): void {
+  leaveCatalogue(): void {
     const { users } = this.#directory.tables
     this.reset()
     for (const { origin, ...user } of users.list()) if (origin) users.replace(user, user)

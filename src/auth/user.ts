@@ -10,9 +10,9 @@ export const USER_STATUSES = ['enable', 'disable'] as const
 /** A user that can sign requests (RocketMQ User). The name is the access key. */
 export interface User {
   readonly username: string
-  /** If `hashes` is set, a random text that never leaves this process, so that no signature can match. */
+  /** The user's password. If only hashes are known, a random text that stays here, so that no signature can match. */
   readonly password: string
-  /** Set if the server does not know the password. Such a user can log in only with SASL. */
+  /** The password hashes, if the server does not know the password itself. Such a user can log in only with SASL. */
   readonly hashes?: PasswordHashes
   /** The user's permissions in virtual hosts. */
   readonly grants?: VhostGrants
@@ -34,7 +34,7 @@ export type UserChange = {
   readonly [Name in Exclude<keyof User, 'origin' | 'username'>]?: User[Name] | undefined
 }
 
-/** Whether a user came from RabbitMQ's definitions or API. Only these exist without `authenticationEnabled`. */
+/** Whether a user came from RabbitMQ's definitions or API. Only such users exist without `authenticationEnabled`. */
 export function isVhostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hashes'>): boolean {
   return grants !== undefined && hashes !== undefined
 }
@@ -60,8 +60,8 @@ export function decodeUserChange(body: Buffer): UserChange {
   const text = (name: string): string | undefined => fields.optionalText(name) || undefined
   return {
     password: text('password'),
-    userType: wordOf(USER_TYPES, text('userType')),
-    userStatus: wordOf(USER_STATUSES, text('userStatus')),
+    userType: parseEnumValue(USER_TYPES, text('userType')),
+    userStatus: parseEnumValue(USER_STATUSES, text('userStatus')),
   }
 }
 
@@ -70,7 +70,10 @@ export function userInfoJson({ hashes, username, userType, userStatus }: User): 
   return { ...(hashes && { isHashed: true }), userStatus, userType, username }
 }
 
-function wordOf<Word extends string>(words: readonly Word[], text: string | undefined): Word | undefined {
+function parseEnumValue<Word extends string>(
+  words: readonly Word[],
+  text: string | undefined,
+): Word | undefined {
   if (text === undefined) return undefined
   const word = words.find((candidate) => candidate.toLowerCase() === text.toLowerCase())
   if (word !== undefined) return word

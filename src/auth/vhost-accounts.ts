@@ -8,10 +8,7 @@ import { ScramKeys } from './scram-keys.ts'
 import type { UserEdit } from './user-directory.ts'
 import { VhostRights } from './vhost-rights.ts'
 
-/**
- * Format feature to mark as used before vhost grants are stored. Users are outside the broker's tables, so the caller
- * must do that.
- */
+/** The storage format feature for users with vhost permissions. Callers must mark it as used before storing any. */
 export const VHOST_USERS: FormatFeature = { name: 'host-users', level: 6 }
 
 /** RabbitMQ's default user. It exists while the broker has neither authentication nor users. */
@@ -34,7 +31,7 @@ interface VhostAccountsParts extends Pick<AccountAdmin, 'acls' | 'copies' | 'dir
 
 /** The users who can log in to virtual hosts (docs/amqp/security.md). Such clients always send a username. */
 export class VhostAccounts implements Authority {
-  /** Set if users will be imported. `GUEST` then exists neither before the import nor after a failed one. */
+  /** Whether users will be imported. The default `guest` user is then disabled, even if the import fails. */
   expectsUsers = false
   readonly tables: Pick<VhostAccountsParts, 'acls' | 'copies' | 'directory' | 'users'>
   readonly #parts: VhostAccountsParts

@@ -6,39 +6,41 @@ import { NO_GRANTS, permissionPattern, type VhostAction, type VhostGrants } from
 /** Maximum number of match results cached per pattern. The limit is needed because clients choose the names. */
 const CACHED_RESULTS_MAX = 1024
 
-type RouteRules = Readonly<Record<'write' | 'read', Rule>>
+type RouteRules = Readonly<Record<'write' | 'read', NameRule>>
 
-interface VhostRules extends Readonly<Record<VhostAction, Rule>> {
+interface VhostRules extends Readonly<Record<VhostAction, NameRule>> {
   readonly byExchange: ReadonlyMap<string, RouteRules>
 }
 
-/** A user's virtual host permissions, until the user changes. The user's connections share the cached results. */
+/** A user's compiled virtual host permissions, with match results that all the user's connections share. */
 export class VhostRights {
   readonly tags: readonly string[]
   readonly #username: string
   readonly #grants: VhostGrants
-  readonly #hasAll: boolean
+  readonly #hasFullAccess: boolean
   readonly #byVhost = new Map<string, VhostRules>()
 
-  /** Grants apply even if `authorizationEnabled` is off, so that an import never widens a user's permissions. */
+  /** Permissions apply even if `authorizationEnabled` is off, so that users imported from RabbitMQ gain no access. */
   constructor(user: Pick<Principal, 'grants' | 'isSuper' | 'isUnrestricted' | 'name'>) {
     this.#username = user.name
     this.#grants = user.grants ?? NO_GRANTS
-    this.#hasAll = user.isSuper || (user.isUnrestricted === true && !user.grants)
-    this.tags = this.#hasAll ? [...new Set(['administrator', ...this.#grants.tags])] : this.#grants.tags
+    this.#hasFullAccess = user.isSuper || (user.isUnrestricted === true && !user.grants)
+    this.tags = this.#hasFullAccess
+      ? [...new Set(['administrator', ...this.#grants.tags])]
+      : this.#grants.tags
   }
 
   mayEnter(vhost: string): boolean {
-    return this.#hasAll || this.#rulesOf(vhost) !== undefined
+    return this.#hasFullAccess || this.#rulesOf(vhost) !== undefined
   }
 
   may(action: VhostAction, vhost: string, name: string): boolean {
-    return this.#hasAll || this.#rulesOf(vhost)?.[action].allows(name) === true
+    return this.#hasFullAccess || this.#rulesOf(vhost)?.[action].allows(name) === true
   }
 
   /** Whether the user may use a routing key. An exchange without a topic permission allows all keys. */
   mayRoute(action: 'write' | 'read', vhost: string, exchange: string, key: string): boolean {
-    if (this.#hasAll) return true
+    if (this.#hasFullAccess) return true
     const rules = this.#rulesOf(vhost)
     return rules !== undefined && rules.byExchange.get(exchange)?.[action].allows(key) !== false
   }
@@ -55,29 +57,34 @@ export class VhostRights {
     for (const { exchange, read, write } of this.#grants.topicPermissions.filter(
       (each) => each.vhost === vhost,
     ))
-      byExchange.set(exchange, { write: new Rule(write, variables), read: new Rule(read, variables) })
+      byExchange.set(exchange, { write: new NameRule(write, variables), read: new NameRule(read, variables) })
     const { configure, read, write } = permission
-    const rules = { configure: new Rule(configure), write: new Rule(write), read: new Rule(read), byExchange }
+    const rules = {
+      configure: new NameRule(configure),
+      write: new NameRule(write),
+      read: new NameRule(read),
+      byExchange,
+    }
     this.#byVhost.set(permission.vhost, rules)
     return rules
   }
 }
 
-class Rule {
+class NameRule {
   /** Undefined if the rule allows all names. */
   readonly #pattern: NamePattern | undefined
   /** Cache of allowed names. Refusals are not cached, because the match may only have timed out. */
-  readonly #allowed = new Set<string>()
+  readonly #allowedNames = new Set<string>()
 
   constructor(...[source, variables]: Parameters<typeof permissionPattern>) {
     this.#pattern = source === '.*' ? undefined : permissionPattern(source, variables)
   }
 
   allows(name: string): boolean {
-    if (!this.#pattern || this.#allowed.has(name)) return true
+    if (!this.#pattern || this.#allowedNames.has(name)) return true
     if (!this.#pattern.search(name)) return false
-    if (this.#allowed.size >= CACHED_RESULTS_MAX) this.#allowed.clear()
-    this.#allowed.add(copiedString(name))
+    if (this.#allowedNames.size >= CACHED_RESULTS_MAX) this.#allowedNames.clear()
+    this.#allowedNames.add(copiedString(name))
     return true
   }
 }

@@ -7,7 +7,7 @@ export interface CommandBase {
   readonly bytesPerSecond: number | undefined
 }
 
-/** The options of a restore, as described in `RestoreRunOptions`. */
+/** The command-line options of `ternmq restore`. */
 export interface RestoreChoices {
   readonly acceptsDamage: boolean
   readonly leavesCatalogue: boolean
@@ -48,7 +48,7 @@ export interface BackupOutcome {
   readonly knownProblems: readonly string[]
 }
 
-/** What a command gets from the terminal. */
+/** How a backup or restore command prints notices and progress, and learns that the user has interrupted it. */
 export interface BackupTerminal {
   readonly notify: (text: string) => void
   readonly signal: AbortSignal

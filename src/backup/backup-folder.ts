@@ -17,11 +17,11 @@ import {
   verifiedJsonOf,
 } from './manifest.ts'
 
-const NUMBER_DIGITS = 8
-const UNFINISHED = 'unfinished'
+const BACKUP_NUMBER_DIGITS = 8
+const UNFINISHED_FILE = 'unfinished'
 
 export interface BackupLocation {
-  /** The backup folder's path. With `remote`, the folder of a `file://` URL, or else empty. */
+  /** The backup folder's path. For a `remote` location, the folder of its `file://` URL, or else empty. */
   readonly dir: string
   readonly remote?: BucketLocation | undefined
 }
@@ -30,11 +30,11 @@ export interface BackupLocation {
 export type UnfinishedBackup = Readonly<Record<string, readonly (BackupLogPiece | SegmentFile)[]>>
 
 interface PruneResult {
-  /** Numbers of the deleted backups. */
+  /** The sequence numbers of the deleted backups. */
   readonly numbers: number[]
   /** Number of bytes freed. */
   readonly bytes: number
-  /** Numbers of the kept backups whose manifest is damaged. */
+  /** The sequence numbers of the kept backups whose manifest is damaged. */
   readonly unreadable: number[]
 }
 
@@ -80,19 +80,19 @@ export class BackupFolder {
     }
   }
 
-  /** Numbers of the backups, ascending. */
-  get numbers(): number[] {
+  /** The sequence numbers of the folder's backups, ascending. */
+  get backupNumbers(): number[] {
     const names = this.target.namesIn(MANIFESTS_DIR)
     return names.filter((name) => /^\d{8}$/.test(name)).map(Number)
   }
 
   /**
-   * Like `numbers`, for a folder that must have a backup.
-   * @throws MqError notFound
+   * Returns the sequence numbers of the folder's backups.
+   * @throws MqError notFound if there is no backup
    */
-  requireNumbers(): number[] {
-    const { numbers } = this
-    if (numbers.length > 0) return numbers
+  requireBackupNumbers(): number[] {
+    const { backupNumbers } = this
+    if (backupNumbers.length > 0) return backupNumbers
     throw new MqError('notFound', `${this.dir} has no finished backup: give the folder of ternmq backup`)
   }
 
@@ -134,11 +134,11 @@ export class BackupFolder {
 
   /** Returns what an interrupted backup has already copied. If this list is damaged, the data is just copied again. */
   async readUnfinished(): Promise<UnfinishedBackup> {
-    return JSON.parse(verifiedJsonOf((await this.target.read(UNFINISHED)) ?? Buffer.alloc(0)) ?? '{}')
+    return JSON.parse(verifiedJsonOf((await this.target.read(UNFINISHED_FILE)) ?? Buffer.alloc(0)) ?? '{}')
   }
 
   saveUnfinished(unfinished: UnfinishedBackup): Promise<void> {
-    return this.target.commit(UNFINISHED, encodeWithChecksum(unfinished))
+    return this.target.commit(UNFINISHED_FILE, encodeWithChecksum(unfinished))
   }
 
   /** Completes a backup by writing its manifest, after all its files are durable. @returns the backup's number */
@@ -146,7 +146,7 @@ export class BackupFolder {
     await this.target.refresh()
     const lost = blobsIn(manifest).find((stored) => !this.has(stored))
     if (lost) throw new MqError('busy', `${this.pathOf(lost)} was deleted during the backup: back up again`)
-    const number = (this.numbers.at(-1) ?? 0) + 1
+    const number = (this.backupNumbers.at(-1) ?? 0) + 1
     await this.target.commit(manifestKeyOf(number), encodeWithChecksum(manifest))
     return number
   }
@@ -159,12 +159,12 @@ export class BackupFolder {
   async prune(keep: number, own: { unfinished?: UnfinishedBackup; newest?: Manifest }): Promise<PruneResult> {
     const { newest, unfinished } = own
     const { target: backupTarget } = this
-    const numbers = this.numbers.slice(0, -keep)
-    const isDone = !unfinished && backupTarget.sizeOf(UNFINISHED) !== undefined
-    await backupTarget.delete([...numbers.map(manifestKeyOf), ...(isDone ? [UNFINISHED] : [])])
+    const numbers = this.backupNumbers.slice(0, -keep)
+    const isDone = !unfinished && backupTarget.sizeOf(UNFINISHED_FILE) !== undefined
+    await backupTarget.delete([...numbers.map(manifestKeyOf), ...(isDone ? [UNFINISHED_FILE] : [])])
     const needed = new Set(Object.values(unfinished ?? {}).flatMap((pieces) => pieces.map(keyOf)))
     const unreadable: number[] = []
-    const kept = this.numbers
+    const kept = this.backupNumbers
     for (const number of kept) {
       const manifest = newest && number === kept.at(-1) ? newest : await this.manifestOf(number)
       if (manifest) for (const stored of blobsIn(manifest)) needed.add(keyOf(stored))
@@ -186,7 +186,7 @@ export class BackupFolder {
 }
 
 function manifestKeyOf(number: number): string {
-  return `${MANIFESTS_DIR}/${String(number).padStart(NUMBER_DIGITS, '0')}`
+  return `${MANIFESTS_DIR}/${String(number).padStart(BACKUP_NUMBER_DIGITS, '0')}`
 }
 
 function keyOf(stored: StoredBlob | BackupLogPiece): string {
@@ -216,7 +216,7 @@ export class BackupFileWriter {
     this.bytes += bytes.length
   }
 
-  /** Stores the file under its final name. @param describe can still read the file at `path` */
+  /** Stores the written file under its content hash. @param describe builds the result from the file at `path` */
   async keep<Kept extends StoredBlob>(describe: (stored: StoredBlob, path: string) => Kept): Promise<Kept> {
     const kept = describe({ bytes: this.bytes, sha256: this.#hash.digest('hex') }, this.#target.scratch.path)
     const file = this.#file
@@ -225,7 +225,7 @@ export class BackupFileWriter {
     return kept
   }
 
-  /** Must always be called. A file that was not kept stays on disk until the next file is started. */
+  /** Closes the file; always call this. A file that was not stored stays on disk until the next one is started. */
   close(): void {
     this.#file?.closeSync()
     this.#file = undefined

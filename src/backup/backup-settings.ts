@@ -6,10 +6,10 @@ import type { StoreSettings } from '../store/store-settings.ts'
 export interface BackupSettings {
   /** Whether the catalogue has assigned the store in `dir` to this machine, or has removed it from here. */
   fateOf?(dir: string): 'assigned' | 'removed' | undefined
-  /** Deletes the catalogue ids from a NameServer's restored key-value config. */
+  /** Removes the catalogue ids from a restored NameServer's key-value config, which detaches it from its catalogues. */
   unmarkNamesrv?(disk: Disk, settingFiles: readonly { setting: string; path: string }[]): void
   readonly storePathRootDir: string
-  /** The setting as the operator wrote it. Empty if the log is inside the store folder. */
+  /** The log folder setting, as the operator wrote it. Empty if the log is inside the store folder. */
   readonly storePathCommitLog: string
   /** Paths of the files that settings name, by setting. Empty for an unused setting. */
   readonly namedFiles: Readonly<Record<string, string | readonly string[]>>

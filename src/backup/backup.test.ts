@@ -97,7 +97,7 @@ describe('a backup', () => {
     await machine.backup({ keep: 2 })
     assert.deepEqual(await machine.restoredBodies('/old', { number: 1 }), bodies)
     const { deleted, manifest } = await machine.backup({ keep: 2 })
-    assert.deepEqual([deleted.numbers, machine.folder.numbers], [[1], [2, 3]])
+    assert.deepEqual([deleted.numbers, machine.folder.backupNumbers], [[1], [2, 3]])
     assert.equal(machine.disk.listSync(`${BACKUPS}/log`).length, piecesIn(manifest).length)
     assert.deepEqual(await machine.restoredBodies('/new'), await test.bodies('t'))
   })
@@ -135,7 +135,7 @@ describe('a backup', () => {
     await assert.rejects(machine.backup(), /has backups of another store.*ternmq restore/)
     await sendMore(machine, 'other', 30)
     await assert.rejects(machine.backup(), /has backups of another store/)
-    assert.deepEqual(machine.folder.numbers, [1])
+    assert.deepEqual(machine.folder.backupNumbers, [1])
   })
 
   it('refuses wrong folders and incomplete stores', async () => {
@@ -150,7 +150,7 @@ describe('a backup', () => {
     await assert.rejects(machine.backup({ config }), /the log is not completely in \/unmounted/)
     replaceFileSync(disk, '/store/ternmq/log-cut.json', Buffer.from('{}'))
     await assert.rejects(machine.backup(), /is incomplete/)
-    assert.deepEqual(machine.folder.numbers, [])
+    assert.deepEqual(machine.folder.backupNumbers, [])
   })
 
   it('is refused while another one writes to the folder', async () => {
@@ -210,7 +210,7 @@ describe('a backup', () => {
     const heal = machine.disk.fail(({ kind }) => kind === 'lock', 'ENOSPC')
     await assert.rejects(machine.backup({ keep: 1 }), /no space even for a lock.*With 64 KiB free/)
     heal()
-    assert.deepEqual(machine.folder.numbers, [1, 2])
+    assert.deepEqual(machine.folder.backupNumbers, [1, 2])
   })
 
   it('is restored with a warning if the broker would delete messages for space', async () => {

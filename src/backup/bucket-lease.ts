@@ -6,8 +6,8 @@ import { LEASES_DIR } from './backup-target.ts'
 
 const LEASE_MS = 180_000
 const RENEW_MS = 30_000
-/** Lease time that must remain before a change. It is longer than one attempt to change the bucket. */
-const CHANGE_MS = 120_000
+/** The lease time that must remain before a bucket write or delete starts, so that the lease outlasts the request. */
+const LEASE_MARGIN_MS = 120_000
 const RENEWALS_MAX = 3
 
 /**
@@ -19,8 +19,8 @@ export class BucketLease {
   readonly #host: Pick<Host, 'clock' | 'random'>
   readonly #bucket: Bucket
   readonly #id: string
-  #number = 0
-  #untilMs = 0
+  #leaseNumber = 0
+  #expiresAtMs = 0
   #timer: Timer | undefined
   #lastWrite: Promise<unknown> = Promise.resolve()
 
@@ -36,28 +36,28 @@ export class BucketLease {
    */
   async acquire(isSingleWriter: boolean): Promise<void> {
     const bucket = this.#bucket
-    this.#number = (await this.#numbers()).at(-1) ?? 0
+    this.#leaseNumber = (await this.#listLeaseNumbers()).at(-1) ?? 0
     const leftMs =
-      Number.parseInt(String(await bucket.get(keyOf(this.#number))), 10) - this.#host.clock.nowMs()
+      Number.parseInt(String(await bucket.get(keyOf(this.#leaseNumber))), 10) - this.#host.clock.nowMs()
     if (leftMs > 0)
       throw new MqError(
         'storeLocked',
         `another backup is writing to ${bucket.url}: wait until it has ended. If it was killed, its lease ends in ${Math.ceil(leftMs / 1000)} s`,
       )
     await this.renew()
-    if (!isSingleWriter) await checkConditionalWrites(bucket, keyOf(this.#number), 'backup')
+    if (!isSingleWriter) await checkConditionalWrites(bucket, keyOf(this.#leaseNumber), 'backup')
     this.#scheduleRenewal()
   }
 
-  /** Renews the lease. Call it before each change that could harm another holder. @throws as `acquire` */
+  /** Renews the lease before a change that could harm another holder. @throws MqError storeLocked; BucketError */
   async renew(): Promise<void> {
     await this.#queueWrite(LEASE_MS)
     await this.hold()
   }
 
-  /** Renews the lease if it ends soon. Call it before each retry, as an outage can outlast it. @throws as `acquire` */
+  /** Renews the lease if it ends soon. Call it before retrying a write. @throws MqError storeLocked; BucketError */
   readonly hold = async (): Promise<void> => {
-    for (let count = 0; this.#untilMs - this.#host.clock.nowMs() < CHANGE_MS; count++) {
+    for (let count = 0; this.#expiresAtMs - this.#host.clock.nowMs() < LEASE_MARGIN_MS; count++) {
       if (count === RENEWALS_MAX) throw new BucketError(`${this.#bucket.url} is too slow to renew the lease`)
       await this.#queueWrite(LEASE_MS)
     }
@@ -72,7 +72,7 @@ export class BucketLease {
 
   #scheduleRenewal(): void {
     this.#timer = this.#host.clock.after(RENEW_MS, () => {
-      // Ignore a failure here: if it lasts, the renewal before the next change reports it.
+      // Ignore a failed background renewal. If the problem lasts, the renewal before the next change reports it.
       void Promise.allSettled([this.#queueWrite(LEASE_MS)]).then(() => this.#timer && this.#scheduleRenewal())
     })
   }
@@ -84,22 +84,22 @@ export class BucketLease {
   }
 
   async #write(untilMs: number): Promise<void> {
-    const [bucket, number] = [this.#bucket, this.#number + 1]
+    const [bucket, number] = [this.#bucket, this.#leaseNumber + 1]
     const content = Buffer.from(`${untilMs} ${this.#id}`)
     // Compare only the holder id, because a failed renewal may have written a different expiry time.
     const isOwn = await createIdempotently(bucket, keyOf(number), content, (found) =>
       found.includes(this.#id),
     )
-    const numbers = await this.#numbers()
-    // The number may have been free only because a later lease holder deleted it.
+    const numbers = await this.#listLeaseNumbers()
+    // The lease is ours only if its object has the highest number: a later holder may have deleted and freed ours.
     if (!isOwn || numbers.at(-1) !== number)
       throw new MqError('storeLocked', `another backup has taken ${bucket.url}: wait until it has ended`)
-    this.#number = number
-    this.#untilMs = untilMs
+    this.#leaseNumber = number
+    this.#expiresAtMs = untilMs
     for (const older of numbers.slice(0, -1)) await bucket.delete(keyOf(older))
   }
 
-  async #numbers(): Promise<number[]> {
+  async #listLeaseNumbers(): Promise<number[]> {
     const listed = await this.#bucket.list(`${LEASES_DIR}/`)
     return listed.map(({ key }) => Number(key.slice(LEASES_DIR.length + 1))).filter(Number.isInteger)
   }

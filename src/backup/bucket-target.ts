@@ -13,11 +13,11 @@ import { DOWNLOADS, objectChunks } from './object-chunks.ts'
 const DELETES_PER_RENEWAL = 16
 
 export interface BucketLocation {
-  /** The caller must close the bucket. */
+  /** The object storage bucket, which the caller must close. */
   readonly bucket: Bucket
   /** An existing local folder for temporary files, one at a time. */
   readonly scratchDir: string
-  /** Whether the server may ignore conditional writes. */
+  /** Whether only one process writes backups here, so that a server without conditional writes is acceptable. */
   readonly isSingleWriter: boolean
 }
 
@@ -52,7 +52,7 @@ export class BucketTarget implements BackupTarget {
   static async openLocked(host: Host, place: BucketLocation): Promise<BucketTarget> {
     const backupTarget = await BucketTarget.open(host, place)
     const [first] = backupTarget.#sizes.keys()
-    // Refuse foreign objects, including folder backups, which contain secrets and use a different lock.
+    // Refuse a non-empty bucket without leases. It has other data, or folder backups, which use a different lock.
     if (first !== undefined && backupTarget.namesIn(LEASES_DIR).length === 0)
       throw new MqError(
         'invalidParameter',

@@ -33,7 +33,7 @@ interface FileUsage {
  * @throws MqError notFound; the disk's error
  */
 export async function checkBackups(folder: BackupFolder, job: Job): Promise<CheckResult> {
-  const numbers = folder.requireNumbers()
+  const numbers = folder.requireBackupNumbers()
   const problems: string[] = []
   const damaged = new Set<number>()
   const uses = new Map<string, FileUsage>()
@@ -42,7 +42,7 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
     const manifest = await folder.manifestOf(number)
     if (manifest) {
       newest = manifest
-      addUses(uses, folder, { manifest, number })
+      addFileUsages(uses, folder, { manifest, number })
     } else {
       problems.push(`${folder.manifestPathOf(number)} is damaged`)
       damaged.add(number)
@@ -52,12 +52,12 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
   job.begin('checking', checkedBytes)
   const results = await mapConcurrently([...uses.values()], folder.target.streams, async (use) => ({
     use,
-    problem: await readStored({ folder, job }, use.stored, { fileBytes: use.fileBytes }),
+    problem: await verifyStoredFile({ folder, job }, use.stored, { fileBytes: use.fileBytes }),
   }))
   await folder.target.refresh()
-  const left = folder.numbers
+  const left = folder.backupNumbers
   for (const { problem, use } of results) {
-    // Ignore backups that are gone: a concurrent backup deletes the oldest one.
+    // Do not report damage in backups that no longer exist: a concurrent backup may have pruned the oldest one.
     const users = problem === undefined ? [] : use.numbers.filter((each) => left.includes(each))
     if (problem !== undefined && users.length > 0) problems.push(problem)
     for (const number of users) damaged.add(number)
@@ -66,7 +66,7 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
   return { backups, checkedBytes, problems, knownProblems: newest ? damageIn(newest, () => true) : [] }
 }
 
-function addUses(
+function addFileUsages(
   uses: Map<string, FileUsage>,
   folder: BackupFolder,
   { manifest, number }: { readonly manifest: Manifest; readonly number: number },
@@ -89,7 +89,7 @@ function addUses(
  * @param how `fileBytes`: the log file size, for a log piece. `take` receives all bytes that exist
  * @returns what is wrong, and where; undefined if the file is intact
  */
-export async function readStored(
+export async function verifyStoredFile(
   { folder, job }: { readonly folder: BackupFolder; readonly job: Job },
   stored: BackupLogPiece | SavedFile,
   how: { readonly fileBytes?: number; readonly take?: ChunkConsumer | undefined },

@@ -16,9 +16,9 @@ export async function maySplitCommit(cuts: Cuts): Promise<boolean> {
 
 /** Sums of catalogue revisions over all stores, to detect changes during a backup. */
 interface Revisions {
-  /** Slot changes: a group that gets coordinator slots after its backup would be restored without their state. */
+  /** The revision of Kafka's coordinator slots. A slot that moves during the backup would be restored without state. */
   slots: number
-  /** Topic changes: a log that is extended later could have commits in queues that the saved tables lack. */
+  /** The revision of the topics. If they change during the backup, a saved log could refer to unknown queues. */
   topics: number
 }
 

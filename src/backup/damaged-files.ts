@@ -10,12 +10,12 @@ import { longerTwins } from '../broker/tables/metadata/journal-twins.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { JOURNAL_FOLDER, TWINS_FOLDER } from '../store/files/store-layout.ts'
 
-export interface Substitute {
+export interface IntactSubstitute {
   readonly content: Buffer
   readonly fault: string
 }
 
-const FROM_TWIN = 'The backup has the intact content, from its twin'
+const REPAIRED_FROM_TWIN_TEXT = 'The backup has the intact content, from its twin'
 
 /**
  * Returns the intact content of damaged files that a broker start would repair from their twins.
@@ -26,8 +26,8 @@ export function substitutesIn(
   rootDir: string,
   catalogue: FileCatalogue,
   all: readonly string[],
-): Map<string, Substitute> {
-  const substitutes = new Map<string, Substitute>()
+): Map<string, IntactSubstitute> {
+  const substitutes = new Map<string, IntactSubstitute>()
   const check = (path: string, twin: string): void => {
     const file = new TwinnedFile(disk, `${rootDir}/${path}`, { twinPath: `${rootDir}/${twin}` })
     if (catalogue.backupPolicyOf(path) === 'leftOut' || runToEnd(file.twin.matches(file.path))) return
@@ -36,7 +36,10 @@ export function substitutesIn(
       const { found, verdict } =
         declared instanceof StateFile ? declared.in(disk, rootDir).inspect() : read(file)
       if (found && verdict?.kind === 'damaged')
-        substitutes.set(path, { content: found.content, fault: `it ${verdict.reason}. ${FROM_TWIN}` })
+        substitutes.set(path, {
+          content: found.content,
+          fault: `it ${verdict.reason}. ${REPAIRED_FROM_TWIN_TEXT}`,
+        })
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       substitutes.set(path, {
@@ -45,7 +48,7 @@ export function substitutesIn(
       })
     }
   }
-  // There can be several roots, because the user tables have their own.
+  // Collect every folder that has twin copies. There can be several, as the user tables have their own.
   const roots = new Set<string>()
   for (const twin of all) {
     const at = twin.indexOf(TWINS_FOLDER.pattern)
@@ -57,7 +60,7 @@ export function substitutesIn(
     for (const [name, content] of longerTwins(disk, `${rootDir}/${root}`.slice(0, -1)))
       substitutes.set(root + JOURNAL_FOLDER.pattern + name, {
         content,
-        fault: `it lacks lines. ${FROM_TWIN}`,
+        fault: `it lacks lines. ${REPAIRED_FROM_TWIN_TEXT}`,
       })
   return substitutes
 }

@@ -33,8 +33,8 @@ export class DiskTarget implements BackupTarget {
   }
 
   /**
-   * Creates and locks the backup folder. Nothing may be deleted without the lock, so a lower `keep` does not help if
-   * the disk has no room for the lock.
+   * Creates and locks the backup folder. If the disk has no room for the lock file, this fails, and even old backups
+   * cannot be pruned.
    * @throws MqError; the disk's error
    */
   static async openLocked(host: Host, dir: string): Promise<DiskTarget> {
@@ -112,24 +112,26 @@ export class DiskTarget implements BackupTarget {
   }
 
   /**
-   * Creates the folder unless it has backups. The parent must exist, as it may be an unmounted disk.
+   * Creates the backup folder if needed, but not its parent, which may be an unmounted disk.
    * @throws MqError invalidParameter if the folder has other content
    */
   #prepare(): void {
     const [dir, disk] = [this.place, this.#disk]
     const parent = dirname(dir)
-    if (!disk.statSync(parent)) throw refusal(`${parent} does not exist: create or mount it first`)
-    if (disk.statSync(dir)?.isDirectory === false) throw refusal(`${dir} is a file: give a folder`)
+    if (!disk.statSync(parent)) throw invalidFolderError(`${parent} does not exist: create or mount it first`)
+    if (disk.statSync(dir)?.isDirectory === false) throw invalidFolderError(`${dir} is a file: give a folder`)
     const isNew = !disk.statSync(dir)
     const names = disk.listSync(dir)
     if (names.includes(LEASES_DIR))
-      throw refusal(`${dir} has backups that were written to a URL: give it as file://${dir}`)
+      throw invalidFolderError(`${dir} has backups that were written to a URL: give it as file://${dir}`)
     if (
       names.length > 0 &&
       !(names.includes(MANIFESTS_DIR) && names.every(isOwnName)) &&
       this.#backupCount === 0
     )
-      throw refusal(`${dir} has other files than backups, such as ${names[0]}: give a new or empty folder`)
+      throw invalidFolderError(
+        `${dir} has other files than backups, such as ${names[0]}: give a new or empty folder`,
+      )
     for (const name of [MANIFESTS_DIR, LOG_DIR, FILES_DIR]) {
       disk.mkdirSync(`${dir}/${name}`)
       disk.syncDirSync(dir)
@@ -146,7 +148,7 @@ export class DiskTarget implements BackupTarget {
   }
 }
 
-/** Whether backups create this name in their folder. The lock creates a file and the folder `ternmq`. */
+/** Whether a file or folder name is one that backups or their lock create in the backup folder. */
 function isOwnName(name: string): boolean {
   return (
     [MANIFESTS_DIR, LOG_DIR, FILES_DIR, 'ternmq'].includes(name) ||
@@ -154,6 +156,6 @@ function isOwnName(name: string): boolean {
   )
 }
 
-function refusal(message: string): MqError {
+function invalidFolderError(message: string): MqError {
   return new MqError('invalidParameter', message)
 }

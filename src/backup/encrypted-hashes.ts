@@ -9,21 +9,21 @@ import { isLineOf } from '../broker/tables/metadata/metadata.ts'
 import { crc32Of } from '../protocol/bytes/crc32.ts'
 import { contentOf, fileWith, type OpenFile } from './state-files.ts'
 
-export const KEY_NAME = 'secret.key'
-/** Replaces a hash that a restore cannot decrypt. No password matches it. */
+export const KEY_FILE_NAME = 'secret.key'
+/** The placeholder for a password hash that a restore cannot decrypt. No password matches it. */
 export const LOST_HASH = 'lost'
 const CIPHERTEXT_PREFIX = '$key$'
 /** Written instead of a ciphertext if the store had no encryption key. */
 export const NO_CIPHERTEXT = 'encrypted_without_any_key'
 /** Prefix of catalogue secrets that were encrypted without inner credentials, which anybody can decrypt. */
 const DEFAULT_KEY_PREFIX = new SharedSecretBox('').prefix
-/** Texts to encrypt. Includes `CIPHERTEXT_PREFIX`, so that a restore never decrypts what a client wrote. */
+/** Prefixes of the texts to encrypt. Includes text that looks encrypted, so that a restore returns it unchanged. */
 const HASH_PREFIXES = ['$6$', '$7$', DEFAULT_KEY_PREFIX, CIPHERTEXT_PREFIX]
 const HASH = new RegExp(`(?:${HASH_PREFIXES.join('|').replaceAll('$', '\\$')})[\\w+/=$:]{20,}`, 'g')
 const ENCRYPTED_HASH = /\$key\$[\w+/=$:]{20,}/g
 
-const TABLES = /^config\/(deviceUsers|catalogue)\.json|^(namesrv\/)?auth\/config\//
-const JOURNALS = /^((namesrv\/)?auth\/)?ternmq\/journal\//
+const HASH_TABLE_PATHS = /^config\/(deviceUsers|catalogue)\.json|^(namesrv\/)?auth\/config\//
+const JOURNAL_PATHS = /^((namesrv\/)?auth\/)?ternmq\/journal\//
 /** The kinds of broker journal lines that can contain password hashes. */
 const JOURNAL_KINDS = ['D', 'k']
 
@@ -31,7 +31,7 @@ type Replace = (text: string) => string
 
 /** @param path relative to the store folder */
 export function canHaveHashes(path: string): boolean {
-  return TABLES.test(path) || JOURNALS.test(path)
+  return HASH_TABLE_PATHS.test(path) || JOURNAL_PATHS.test(path)
 }
 
 export function keyFolderOf(path: string): string {
@@ -47,7 +47,7 @@ export function* encryptingHashes(
   content: Buffer,
   all: readonly OpenFile[],
 ): Steps<{ readonly content: Buffer; readonly problem: string | undefined }> {
-  const keyPath = keyFolderOf(path) + KEY_NAME
+  const keyPath = keyFolderOf(path) + KEY_FILE_NAME
   let problem: string | undefined
   if (!HASH_PREFIXES.some((start) => content.includes(start))) return { content, problem }
   const box = boxOf(all.find((file) => file.path === keyPath))
@@ -59,7 +59,7 @@ export function* encryptingHashes(
   return { content: hidden, problem }
 }
 
-/** Decrypts the password hashes in a file. @param open returns undefined if it lacks the key */
+/** Decrypts the password hashes in a file. @param open decrypts one hash; returns undefined if it lacks the key */
 export function decryptingHashes(
   path: string,
   content: Buffer,
@@ -78,7 +78,7 @@ export function isEncryptedHash(text: string): boolean {
 }
 
 /** Whether a table or its journal lines contain encrypted hashes. @param lines the broker's journal lines */
-export function hasHiddenHashes(
+export function hasEncryptedHashes(
   { journalKind }: { readonly journalKind: string },
   content: Buffer | undefined,
   lines: readonly Buffer[],
@@ -96,7 +96,7 @@ export class KeyFileCache {
 
   /** @returns the usable key files among `all` and from earlier calls */
   update(all: readonly OpenFile[]): OpenFile[] {
-    for (const key of all.filter(({ path }) => path === keyFolderOf(path) + KEY_NAME)) {
+    for (const key of all.filter(({ path }) => path === keyFolderOf(path) + KEY_FILE_NAME)) {
       const kept = this.#keys.get(key.path)
       if (kept && (kept.fault === undefined || key.fault !== undefined)) continue
       const copy = { ...key, file: fileWith(contentOf(key)) }
@@ -119,7 +119,7 @@ function boxOf(key: OpenFile | undefined): Pick<SecretBox, 'sealDeterministicall
 function* replacing(path: string, content: Buffer, pattern: RegExp, replace: Replace): Steps<Buffer> {
   const parts: Buffer[] = []
   let [at, copied] = [0, 0]
-  for (const text of JOURNALS.test(path) ? textsOf(content) : []) {
+  for (const text of JOURNAL_PATHS.test(path) ? textsOf(content) : []) {
     const end = at + CRC_DIGITS + 1 + text.length
     if (path.includes('auth/') || JOURNAL_KINDS.some((kind) => isLineOf(kind, text))) {
       const next = yield* replacingAll(text, pattern, replace)

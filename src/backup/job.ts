@@ -10,7 +10,7 @@ const WAIT_MS_MAX = 200
 
 interface JobParts {
   readonly clock: Clock
-  /** Default: no limit. */
+  /** The rate limit for reading. Default: no limit. */
   readonly bytesPerSecond?: number | undefined
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: (doneBytes: number, totalBytes: number, about: string) => void

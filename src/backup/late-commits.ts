@@ -6,12 +6,12 @@ import { CHUNK_BYTES, type Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
 import type { LogMark } from './manifest.ts'
 
-/** Small reads keep one pass over all logs shorter than the time between two steps of a Kafka commit. */
+/** The read size is small, so that one pass over all logs is faster than one step of a Kafka transaction commit. */
 const PASS_READ_BYTES = 4096
-const PASSES_MAX = 10_000
+const LOG_PASSES_MAX = 10_000
 
 /**
- * Whether the log has a record of a cross-group Kafka commit after the offset `cutAt`.
+ * Whether, after the offset `cutAt`, the log has a record of a Kafka commit that spans broker groups.
  * @returns undefined if that part of the log is deleted or damaged
  * @throws StoreChangedError
  */
@@ -38,34 +38,36 @@ export async function hasLateCommit(log: LiveLog, cutAt: number, job: Job): Prom
  */
 export function commonEndsOf(logs: readonly LiveLog[]): (LogMark | undefined)[] | undefined {
   const tails = logs.map((log) => new LogTail(log))
-  for (let pass = 0; pass < PASSES_MAX; pass++)
-    if (!tails.map((tail) => tail.follow()).includes(true)) return tails.map(({ last }) => last)
+  for (let pass = 0; pass < LOG_PASSES_MAX; pass++)
+    if (!tails.map((tail) => tail.follow()).includes(true)) return tails.map(({ lastRecord }) => lastRecord)
   return undefined
 }
 
 class LogTail {
   readonly #log: LiveLog
-  #lastAt: number
-  #end: number
+  #lastRecordOffset: number
+  #endOffset: number
 
   constructor(log: LiveLog) {
     this.#log = log
-    this.#lastAt = log.findLastRecord()
-    this.#end = this.#lastAt
+    this.#lastRecordOffset = log.findLastRecord()
+    this.#endOffset = this.#lastRecordOffset
   }
 
-  get last(): LogMark | undefined {
-    return this.#end > this.#lastAt ? this.#log.markOf(this.#lastAt, this.#end) : undefined
+  get lastRecord(): LogMark | undefined {
+    return this.#endOffset > this.#lastRecordOffset
+      ? this.#log.markOf(this.#lastRecordOffset, this.#endOffset)
+      : undefined
   }
 
-  /** Reads the new records. @returns whether one of them belongs to a cross-group Kafka commit */
+  /** Reads the log's new records. Returns whether one belongs to a Kafka commit that spans broker groups. */
   follow(): boolean {
-    const walk = new LogWalk(this.#log, this.#end, undefined, PASS_READ_BYTES)
+    const walk = new LogWalk(this.#log, this.#endOffset, undefined, PASS_READ_BYTES)
     let hasStep = false
     while (walk.next()) {
       hasStep ||= isCrossGroupCommitRecord(walk.record)
-      this.#lastAt = walk.record.physicalOffset
-      this.#end = walk.end
+      this.#lastRecordOffset = walk.record.physicalOffset
+      this.#endOffset = walk.end
     }
     return hasStep
   }

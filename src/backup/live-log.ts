@@ -43,9 +43,9 @@ export class LiveLog implements LogBytes {
   readonly fileBytes: number
   readonly #disk: Disk
   readonly #store: Store
-  #check: BlockCheck | undefined
+  #blockChecksums: BlockCheck | undefined
   readonly #paths = new Map<number, string>()
-  #open: { readonly start: number; readonly file: File } | undefined
+  #openFile: { readonly start: number; readonly file: File } | undefined
 
   /** @throws MqError storeUnreadable */
   constructor(disk: Disk, dirs: readonly string[], store: Store) {
@@ -58,7 +58,7 @@ export class LiveLog implements LogBytes {
       if (!stat) throw new StoreChangedError('a file of the log was deleted')
       return { ...stat, path, start: Number(path.slice(path.lastIndexOf('/') + 1)) }
     })
-    // List again: a file could seem missing only because the log's folders were read at different times.
+    // List the files again: one could seem missing only because the log's folders were read at different times.
     if (list().join() !== paths.join()) throw new StoreChangedError('the log has other files')
     found.sort((one, other) => one.start - other.start)
     // Ignore an empty last file: the broker creates a file before it sets the size.
@@ -69,9 +69,12 @@ export class LiveLog implements LogBytes {
     )
     for (const { path, start } of found) {
       const other = this.#paths.get(start)
-      if (other !== undefined) throw unreadable(`${path} and ${other} have the same name: move the copy away`)
+      if (other !== undefined)
+        throw unreadableStoreError(`${path} and ${other} have the same name: move the copy away`)
       if (start % this.fileBytes !== 0)
-        throw unreadable(`${path} does not begin at a multiple of the file size (${this.fileBytes} bytes)`)
+        throw unreadableStoreError(
+          `${path} does not begin at a multiple of the file size (${this.fileBytes} bytes)`,
+        )
       this.#paths.set(start, path)
     }
     this.files = found.map(({ modifiedMs, start }) => ({ start, modifiedMs }))
@@ -97,29 +100,29 @@ export class LiveLog implements LogBytes {
   readSync(target: Buffer, offset: number): number {
     const bytes = this.readRawSync(target, offset)
     if (bytes === 0) return 0
-    this.#check ??= savedChecksums(this, {
+    this.#blockChecksums ??= savedChecksums(this, {
       disk: this.#disk,
       ...this.#store,
       summedEnd: () => positionsWithChecksums(this.#disk, this.#store.rootDir, this.#store.logger),
     })
-    this.#check.verify(target.subarray(0, bytes), offset)
+    this.#blockChecksums.verify(target.subarray(0, bytes), offset)
     return bytes
   }
 
   isDamaged(from: number, end: number): boolean {
-    return this.#check?.isDamaged(from, end) ?? false
+    return this.#blockChecksums?.isDamaged(from, end) ?? false
   }
 
   /** Reads the checksums again, because the broker may have truncated the log since. */
   reloadChecksums(): void {
-    this.#check = undefined
+    this.#blockChecksums = undefined
   }
 
-  /** Like `readSync`, but does not verify checksums. */
+  /** Reads bytes from one log file without verifying checksums. */
   readRawSync(target: Buffer, offset: number): number {
     if (!this.has(offset)) return 0
     const start = this.startOf(offset)
-    const file = this.#store.held.get(this.pathOf(start)) ?? this.#opened(start)
+    const file = this.#store.held.get(this.pathOf(start)) ?? this.#openFileAt(start)
     const part = target.subarray(0, Math.min(target.length, start + this.fileBytes - offset))
     part.fill(0, file.readSync(part, offset - start))
     return part.length
@@ -162,7 +165,7 @@ export class LiveLog implements LogBytes {
   }
 
   /**
-   * Scans the records written since `findLastRecord`.
+   * Scans the log from a known record to its current end.
    * @returns the last record; undefined if there is no record at this offset
    */
   lastRecordFrom(offset: number): LogMark | undefined {
@@ -176,7 +179,7 @@ export class LiveLog implements LogBytes {
     return { from, end, crc: this.#crcOf(from, end) }
   }
 
-  /** Returns the last record of each file that ends before an offset. Truncating a file changes its last record. */
+  /** Returns the last record of each log file before an offset, by which a later truncation can be detected. */
   fileTailsBefore(offset: number): LogMark[] {
     return this.files.flatMap(({ start }) => {
       const fileEnd = start + this.fileBytes
@@ -185,21 +188,21 @@ export class LiveLog implements LogBytes {
     })
   }
 
-  /** Whether the log still has the bytes that a mark's CRC describes. */
+  /** Whether a byte range of the log still has the CRC that was recorded for it. */
   matchesMark({ crc, end, from }: LogMark): boolean {
     return this.has(from) && this.startOf(end - 1) === this.startOf(from) && this.#crcOf(from, end) === crc
   }
 
   /**
-   * Reads a range of one file in chunks, each valid until the next. Backups do not store the log's checksums, so a
-   * record that fails only those loses its magic number.
+   * Reads a range of one file in chunks, each valid until the next. Backups omit the log's block checksums, so a record
+   * that fails only those has its magic number erased, which marks it as damaged.
    */
   *chunksOf(from: number, end: number): Generator<Buffer> {
     const buffer = Buffer.allocUnsafe(Math.min(end - from, CHUNK_BYTES))
     for (let at = from; at < end; at += buffer.length) {
       const chunk = buffer.subarray(0, Math.min(buffer.length, end - at))
       this.readSync(chunk, at)
-      for (const record of this.#check?.damagedRecords(at, end) ?? []) {
+      for (const record of this.#blockChecksums?.damagedRecords(at, end) ?? []) {
         const magicAt = record.from + MAGIC_AT - at
         if (magicAt >= 0 && magicAt < chunk.length) chunk[magicAt] = 0
       }
@@ -209,16 +212,19 @@ export class LiveLog implements LogBytes {
 
   /** Closes the open file. The next read opens one again. */
   close(): void {
-    this.#open?.file.closeSync()
-    this.#open = undefined
+    this.#openFile?.file.closeSync()
+    this.#openFile = undefined
   }
 
-  #opened(start: number): File {
-    if (this.#open?.start !== start) {
+  #openFileAt(start: number): File {
+    if (this.#openFile?.start !== start) {
       this.close()
-      this.#open = { start, file: readUnlessDeleted(() => this.#disk.openSync(this.pathOf(start), 'read')) }
+      this.#openFile = {
+        start,
+        file: readUnlessDeleted(() => this.#disk.openSync(this.pathOf(start), 'read')),
+      }
     }
-    return this.#open.file
+    return this.#openFile.file
   }
 
   #crcOf(from: number, end: number): number {
@@ -228,6 +234,6 @@ export class LiveLog implements LogBytes {
   }
 }
 
-function unreadable(message: string): MqError {
+function unreadableStoreError(message: string): MqError {
   return new MqError('storeUnreadable', message)
 }

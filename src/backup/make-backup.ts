@@ -30,8 +30,8 @@ import { type BackupSource, isIncomplete, refuseNested, sourcesOf } from './stor
 /** Maximum number of attempts to get a state that is consistent across all stores. */
 const ROUNDS_MAX = 10
 
-/** Settings whose files contain no secret. Certificate files are not listed, as they can contain the key. */
-const PUBLIC_FILES = ['kvConfigPath']
+/** The settings that name files without secrets. Certificates are not listed, as their files can contain the key. */
+const NON_SECRET_SETTINGS = ['kvConfigPath']
 
 const SPLIT_COMMIT_WARNING =
   'a restore can have a part of a Kafka transaction: the shards changed too fast for a common cut. Stop the transactional producers, and back up again'
@@ -81,31 +81,31 @@ export async function makeBackup(host: Host, job: Job, order: BackupOptions): Pr
 class BackupRun {
   readonly #host: Host
   readonly #job: Job
-  readonly #order: BackupOptions
+  readonly #options: BackupOptions
   readonly #folder: BackupFolder
   readonly #problems: string[] = []
   /** Paths of the files that this run has written. */
-  readonly #copied = new Set<string>()
+  readonly #copiedPaths = new Set<string>()
   /** Paths of the files with secrets that a backup to a bucket leaves out. */
-  readonly #leftOut = new Set<string>()
+  readonly #omittedPaths = new Set<string>()
   #unfinished: Record<string, readonly (BackupLogPiece | SegmentFile)[]> = {}
 
   constructor(host: Host, job: Job, order: BackupOptions, folder: BackupFolder) {
     this.#host = host
     this.#job = job
-    this.#order = order
+    this.#options = order
     this.#folder = folder
   }
 
   async run(beganMs: number): Promise<BackupResult> {
-    const { config, keep } = this.#order
+    const { config, keep } = this.#options
     const folder = this.#folder
     this.#unfinished = { ...(await folder.readUnfinished()) }
     const previous = await this.#previousManifest()
     const backups = await this.#checkedStores(previous)
-    // Prune first, because operators lower `keep` to free a full disk. Not if a manifest is damaged: it would count as
-    // kept.
-    const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
+    // Prune before the backup, so that a lower `keep` frees a full disk. Skip this if a manifest is damaged, as that
+    // backup would be kept in place of an intact one.
+    const isOverfull = folder.backupNumbers.length > keep && this.#problems.length === 0
     const early = isOverfull
       ? await folder.prune(keep, { unfinished: this.#unfinished })
       : { numbers: [], bytes: 0 }
@@ -119,7 +119,7 @@ class BackupRun {
       },
       ...{ storePathRootDir: resolve(config.storePathRootDir), stores },
       settingFiles: await this.#saveSettingFiles(),
-      ...(!folder.target.takesSecrets && { leftOut: [...this.#leftOut] }),
+      ...(!folder.target.takesSecrets && { leftOut: [...this.#omittedPaths] }),
     }
     const number = await folder.finish(manifest)
     const late = await folder.prune(keep, { newest: manifest })
@@ -127,7 +127,7 @@ class BackupRun {
     const deleted = { numbers: [...early.numbers, ...late.numbers], bytes: early.bytes + late.bytes }
     const all = new Map(blobsIn(manifest).map((stored) => [folder.pathOf(stored), stored]))
     const copiedBytes = bytesIn(
-      [...all].flatMap(([path, stored]) => (this.#copied.has(path) ? [stored] : [])),
+      [...all].flatMap(([path, stored]) => (this.#copiedPaths.has(path) ? [stored] : [])),
     )
     const reported = new Set(previous ? [...piecesIn(previous), ...segmentFilesIn(previous)].map(keyOf) : [])
     return {
@@ -149,9 +149,9 @@ class BackupRun {
     const all = [...backups.values()]
     for (let round = 1; ; round++) {
       const before = await revisionsOf(all)
-      const cuts = await this.#cutAll(backups, previous)
+      const cuts = await this.#backUpEachStore(backups, previous)
       let common: Cuts | undefined = cuts
-      // Do not align after the first round: its tables can be hours older than the ends of the logs.
+      // Do not extend the logs to a common time after round 1, whose copied tables can be hours older than the logs.
       if (await maySplitCommit(cuts)) common = round > 1 ? await alignCuts(cuts) : undefined
       const { slots, topics } = await revisionsOf(all)
       if (!common || slots !== before.slots || (common !== cuts && topics !== before.topics)) {
@@ -162,7 +162,10 @@ class BackupRun {
     }
   }
 
-  async #cutAll(backups: ReadonlyMap<string, StoreBackup>, previous: Manifest | undefined): Promise<Cuts> {
+  async #backUpEachStore(
+    backups: ReadonlyMap<string, StoreBackup>,
+    previous: Manifest | undefined,
+  ): Promise<Cuts> {
     const cuts = new Map<StoreBackup, SavedCut>()
     for (const [dir, backup] of await catalogueKeeperLast(backups)) {
       const saved = previous?.stores.find((each) => each.dir === dir)
@@ -176,7 +179,7 @@ class BackupRun {
 
   /** The newest backup that can be read. */
   async #previousManifest(): Promise<Manifest | undefined> {
-    for (const number of this.#folder.numbers.toReversed()) {
+    for (const number of this.#folder.backupNumbers.toReversed()) {
       const manifest = await this.#folder.manifestOf(number)
       if (manifest) return manifest
       this.#reportUnreadableManifest(number)
@@ -196,7 +199,7 @@ class BackupRun {
    */
   async #checkedStores(previous: Manifest | undefined): Promise<Map<string, StoreBackup>> {
     const { disk } = this.#host
-    const { config } = this.#order
+    const { config } = this.#options
     const backups = new Map<string, StoreBackup>()
     for (const source of sourcesOf(disk, config)) {
       if (this.#isStillMovingHere(source, previous)) continue
@@ -204,13 +207,20 @@ class BackupRun {
         stored: StoredBlob,
         all?: readonly (BackupLogPiece | SegmentFile)[],
       ): Promise<void> => {
-        this.#copied.add(this.#folder.pathOf(stored))
+        this.#copiedPaths.add(this.#folder.pathOf(stored))
         if (!all) return
         this.#unfinished['from' in stored ? source.dir : `${source.dir}/segments`] = all
         await this.#folder.saveUnfinished(this.#unfinished)
       }
       const backup = new StoreBackup(
-        { disk, folder: this.#folder, job: this.#job, files: config.files, leftOut: this.#leftOut, onCopied },
+        {
+          disk,
+          folder: this.#folder,
+          job: this.#job,
+          files: config.files,
+          leftOut: this.#omittedPaths,
+          onCopied,
+        },
         source,
       )
       await backup.check()
@@ -232,25 +242,25 @@ class BackupRun {
     return backups
   }
 
-  /** Whether a Raft member is still moving to this machine. That can take hours, and must not block other backups. */
+  /** Whether a store belongs to a Raft member that is still being moved here. It must not block the other backups. */
   #isStillMovingHere({ dir, settings: { rootDir } }: BackupSource, previous: Manifest | undefined): boolean {
     const isNew = !previous?.stores.some((saved) => saved.dir === dir && saved.raftTerm !== undefined)
     const isArriving =
-      isNew && this.#order.config.fateOf?.(dir) === 'assigned' && isIncomplete(this.#host.disk, rootDir)
+      isNew && this.#options.config.fateOf?.(dir) === 'assigned' && isIncomplete(this.#host.disk, rootDir)
     if (isArriving) this.#problems.push(`${rootDir} is not in the backup: its member still copies its group`)
     return isArriving
   }
 
   /** Copies the settings file, and the files that settings name. */
   async #saveSettingFiles(): Promise<SettingFile[]> {
-    const { config, configFile = '' } = this.#order
+    const { config, configFile = '' } = this.#options
     const saved: SettingFile[] = []
     const named = Object.entries({ configFile, ...config.namedFiles }).flatMap(([setting, paths]) =>
       [paths].flat().map((path) => ({ setting, path })),
     )
     for (const { path, setting } of named.filter((each) => each.path !== '')) {
-      if (!this.#folder.target.takesSecrets && !PUBLIC_FILES.includes(setting)) {
-        this.#leftOut.add(resolve(path))
+      if (!this.#folder.target.takesSecrets && !NON_SECRET_SETTINGS.includes(setting)) {
+        this.#omittedPaths.add(resolve(path))
         continue
       }
       const file = this.#openSettingFile(setting, path)
@@ -258,7 +268,7 @@ class BackupRun {
       try {
         const source = { path, file, bytes: file.sizeSync() }
         const { isNew, stored } = await saveFile({ folder: this.#folder, job: this.#job }, source)
-        if (isNew) this.#copied.add(this.#folder.pathOf(stored))
+        if (isNew) this.#copiedPaths.add(this.#folder.pathOf(stored))
         saved.push({ setting, path: resolve(path), ...stored })
       } finally {
         file.closeSync()
@@ -293,7 +303,7 @@ async function catalogueKeeperLast(
   return all
 }
 
-/** Identifies a copied file. Segments include their path, because all missing ones have the same content. */
+/** Returns an identity key for a copied file. A segment's has its path, as all missing segments have equal content. */
 function keyOf(copy: BackupLogPiece | SegmentFile): string {
   return 'path' in copy ? `${copy.path} ${copy.sha256}` : copy.sha256
 }
@@ -314,12 +324,12 @@ export function damageIn(
   return [...logDamageIn(manifest, isChosen), ...inSegments]
 }
 
-/** Describes the logs that have lost records on which their segments depend. */
+/** Describes each backed-up log that ends before the offset that its segments refer to. */
 export function shortLogsIn({ stores }: Manifest): string[] {
   return stores.flatMap(({ dir, log, segments }) => {
     if (!log || !segments) return []
     const { end, fileBytes } = log
-    // A segment may refer to the end of the file, where there is only padding and no record.
+    // Compare with the end of the log file, because a segment may refer to the padding after the last record.
     const fileEnd = end - (end % fileBytes) + fileBytes
     const isShort = segments.list.segments
       .map(({ name }) => logEndOf(name))

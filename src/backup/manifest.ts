@@ -50,12 +50,12 @@ export interface BackupLogPiece extends StoredBlob {
   /** Log offset of the next piece. After end-of-file padding, it is greater than `from + bytes`. */
   readonly end: number
   readonly records: number
-  /** Extra messages in batch records, which `records` counts as one each. Undefined without batches. */
+  /** The extra messages in batch records, each of which `records` counts as only one. Undefined without batches. */
   readonly batchedMessages?: number | undefined
   readonly damage: readonly DamagedRange[]
-  /** The piece's first record. Undefined without records. */
+  /** Position and CRC of the first record in this piece of the log. Undefined without records. */
   readonly head?: LogMark | undefined
-  /** The piece's last record and any bytes after it. Undefined without records. */
+  /** Position and CRC of the last record in this log piece, with any bytes after it. Undefined without records. */
   readonly tail?: LogMark | undefined
 }
 
@@ -74,7 +74,7 @@ export interface SavedLog {
   readonly pieces: readonly BackupLogPiece[]
   /** Deleted topics, each with the log end at the time of its deletion. */
   readonly deletedTopics: readonly (readonly [topic: string, logEnd: number])[]
-  /** Queues that do not begin at 0. */
+  /** The first offset of each queue that does not begin at 0. */
   readonly queueStarts: readonly QueueStart[]
   readonly shape: QueueLayoutSettings
 }
@@ -85,7 +85,7 @@ export interface SegmentFile extends SavedFile {
   readonly fault?: string | undefined
 }
 
-/** A store's backed-up segments. They depend on nothing after the end of the saved log. */
+/** A store's backed-up segments. They refer to no record after the end of the backed-up log. */
 export interface SavedSegments {
   readonly list: SegmentList
   readonly files: readonly SegmentFile[]
@@ -99,7 +99,7 @@ export interface SavedStore {
   readonly brokerName: string
   /** For a member of a Raft group, the term of its last entry. */
   readonly raftTerm?: number | undefined
-  /** Id of the member's Raft group. A group that starts from a restore gets a new id and its own terms. */
+  /** Id of the member's Raft group. A restored group gets a new id, so terms are comparable only within one id. */
   readonly raftGroup?: string | undefined
   readonly files: readonly SavedFile[]
   /** Undefined if the folder holds no broker's store. */
@@ -150,7 +150,7 @@ export function encodeWithChecksum(value: object): Buffer {
   return Buffer.concat([json, Buffer.from(`\n${sha256Of(json)}\n`)])
 }
 
-/** @returns the JSON from `encodeWithChecksum`; undefined if the checksum does not match */
+/** Returns the JSON line of a file that ends with its SHA-256. Undefined if the checksum does not match. */
 export function verifiedJsonOf(content: Buffer): string | undefined {
   const json = content.subarray(0, Math.max(content.indexOf('\n'), 0))
   return content.toString('latin1', json.length).trim() === sha256Of(json) ? json.toString() : undefined
@@ -167,8 +167,8 @@ export function decodeManifest(content: Buffer, path: string): Manifest | undefi
   if (manifest.format > BACKUP_FORMAT)
     throw new MqError('storeTooNew', `${path} has format ${manifest.format}, which needs a newer TernMQ`)
   const isSafe =
-    manifest.stores.every(({ dir, files }) => STORE_DIR.test(dir) && files.every(isBelow)) &&
-    segmentFilesIn(manifest).every(isBelow) &&
+    manifest.stores.every(({ dir, files }) => STORE_DIR.test(dir) && files.every(isSafeRelativePath)) &&
+    segmentFilesIn(manifest).every(isSafeRelativePath) &&
     segmentsIn(manifest).every(({ name }) => isSegmentName(name)) &&
     manifest.settingFiles.every(({ setting }) => /^\w+$/.test(setting)) &&
     blobsIn(manifest).every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256))
@@ -177,7 +177,7 @@ export function decodeManifest(content: Buffer, path: string): Manifest | undefi
 
 const STORE_DIR = /^(shard-\d+|(shard-\d+\/)?replica-0)?$/
 
-export function isBelow({ path }: Pick<SavedFile, 'path'>): boolean {
+export function isSafeRelativePath({ path }: Pick<SavedFile, 'path'>): boolean {
   return path.split(/[\\/]/).every((name) => name !== '' && name !== '..')
 }
 
@@ -193,7 +193,7 @@ export function segmentFilesIn({ stores }: Manifest): SegmentFile[] {
   return stores.flatMap(({ segments }) => segments?.files ?? [])
 }
 
-/** Everything that a backup needs besides its manifest. */
+/** Returns all files and log pieces that a backup's manifest refers to. */
 export function blobsIn(manifest: Manifest): (BackupLogPiece | SavedFile | SettingFile)[] {
   return [
     ...manifest.settingFiles,

@@ -36,7 +36,7 @@ export function backupOutcome(clock: Clock, dir: string, result: BackupResult): 
 export async function listOutcome(clock: Clock, folder: BackupFolder): Promise<BackupOutcome> {
   const [lines, problems, backups]: [string[], string[], object[]] = [[], [], []]
   let newest: Manifest | undefined
-  for (const number of folder.requireNumbers()) {
+  for (const number of folder.requireBackupNumbers()) {
     const manifest = await folder.manifestOf(number)
     if (!manifest) problems.push(`${folder.manifestPathOf(number)} is damaged`)
     else {
@@ -161,7 +161,7 @@ function messagesText(logMessages: number, manifest: Manifest): string {
   )
 }
 
-/** Formats the Raft group, term and log end, by which an operator chooses among the members' backups. */
+/** Formats a backup's Raft group, term and log end, so that an operator can pick the newest member's backup. */
 function memberText({ stores }: Manifest): string {
   const own = stores.find(({ dir }) => dir === '')
   if (own?.raftGroup === undefined) return ''

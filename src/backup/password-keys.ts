@@ -4,7 +4,13 @@ import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { mapConcurrently } from '../base/map-concurrently.ts'
 import { runToEnd } from '../base/steps.ts'
-import { canHaveHashes, decryptingHashes, KEY_NAME, keyFolderOf, NO_CIPHERTEXT } from './encrypted-hashes.ts'
+import {
+  canHaveHashes,
+  decryptingHashes,
+  KEY_FILE_NAME,
+  keyFolderOf,
+  NO_CIPHERTEXT,
+} from './encrypted-hashes.ts'
 import type { SourceFile, SourceStore } from './restore-source.ts'
 
 const USER_FOLDERS = ['auth/', 'namesrv/auth/']
@@ -13,7 +19,7 @@ const SEALED_SECRET_PATTERN = /"sealed(?:Password|Hashes)":\s*"([^"]+)"/g
 
 type Box = Pick<SecretBox, 'open'>
 
-/** A backup file with its content. If it is damaged, the restore reports that elsewhere. */
+/** A backup file with its content in memory. The content is not verified here. */
 interface LoadedFile {
   readonly file: SourceFile
   readonly content: Buffer
@@ -28,7 +34,7 @@ export interface PasswordKeyOptions {
   readonly leavesUsers?: boolean
 }
 
-export interface KeyedStore {
+export interface StoreWithKeys {
   readonly store: SourceStore
   readonly warnings: readonly string[]
 }
@@ -37,28 +43,28 @@ export interface KeyedStore {
  * Adds the keys that decrypt a store's passwords, and decrypts its password hashes.
  * @throws MqError badSetting if a key is missing
  */
-export async function withKeys(
+export async function withPasswordKeys(
   host: Host,
   store: SourceStore,
   order: PasswordKeyOptions,
-): Promise<KeyedStore> {
-  const keys = (order.passwordKeys ?? []).map((path) => keyAt(host, path))
+): Promise<StoreWithKeys> {
+  const keys = (order.passwordKeys ?? []).map((path) => readKeyFile(host, path))
   const warnings: string[] = []
   let { files } = store
   for (const folder of USER_FOLDERS) {
     const own = files.filter(({ path }) => path.startsWith(folder))
-    if (own.some(({ path }) => path === folder + KEY_NAME)) continue
+    if (own.some(({ path }) => path === folder + KEY_FILE_NAME)) continue
     const loaded = await mapConcurrently(
       files.filter(({ path }) => canHaveHashes(path) && keyFolderOf(path) === folder),
       1,
       load,
     )
-    const sealed = loaded.flatMap(sealedIn)
+    const sealed = loaded.flatMap(encryptedSecretsIn)
     const key = keys.find(({ box }) => sealed.some((text) => tryDecrypt(box, text) !== undefined))
     const place = `${store.dir && `${store.dir}/`}${folder}`
     const lacksKey = !key && sealed.some((text) => text !== NO_CIPHERTEXT)
     if (lacksKey && !order.leavesUsers) throw refusalFor(place, keys.length > 0)
-    if (key) files = [...files, fileWith(folder + KEY_NAME, key.content)]
+    if (key) files = [...files, fileWith(folder + KEY_FILE_NAME, key.content)]
     if (lacksKey) {
       files = files.filter((file) => !own.includes(file))
       warnings.push(
@@ -74,11 +80,11 @@ export async function withKeys(
 }
 
 function lossWarningFor(place: string, paths: ReadonlySet<string>): string {
-  return `Warning: password hashes in ${[...paths].join(', ')} are lost, because they were copied without ${place}${KEY_NAME}, or no given key decrypts them. Set or import those passwords again.`
+  return `Warning: password hashes in ${[...paths].join(', ')} are lost, because they were copied without ${place}${KEY_FILE_NAME}, or no given key decrypts them. Set or import those passwords again.`
 }
 
 function refusalFor(place: string, hasKeys: boolean): MqError {
-  const path = place.replace('replica-0', 'replica-*') + KEY_NAME
+  const path = place.replace('replica-0', 'replica-*') + KEY_FILE_NAME
   return new MqError(
     'badSetting',
     `${hasKeys ? 'no --password-key decrypts the passwords of the users' : 'the passwords of the users are encrypted, and a bucket never has their key'}. ` +
@@ -86,13 +92,15 @@ function refusalFor(place: string, hasKeys: boolean): MqError {
   )
 }
 
-function keyAt({ disk }: Host, path: string): { box: Box; content: Buffer } {
+function readKeyFile({ disk }: Host, path: string): { box: Box; content: Buffer } {
   const content = readFile(disk, path)
   if (!content) throw new MqError('badSetting', `--password-key: ${path} does not exist`)
   try {
     return { content, box: SecretBox.ofFile(content) }
   } catch (cause) {
-    throw new MqError('badSetting', `--password-key: ${path} is not a copy of auth/${KEY_NAME}`, { cause })
+    throw new MqError('badSetting', `--password-key: ${path} is not a copy of auth/${KEY_FILE_NAME}`, {
+      cause,
+    })
   }
 }
 
@@ -102,7 +110,7 @@ async function load(file: SourceFile): Promise<LoadedFile> {
   return { file, problem, content: Buffer.concat(chunks) }
 }
 
-function sealedIn({ content, file: { path } }: LoadedFile): string[] {
+function encryptedSecretsIn({ content, file: { path } }: LoadedFile): string[] {
   const passwords = path.startsWith(keyFolderOf(path))
     ? [...content.toString('latin1').matchAll(SEALED_SECRET_PATTERN)]
     : []

@@ -36,7 +36,7 @@ export class PieceChain {
   }
 
   /**
-   * Drops the pieces that the broker has repaired since, so that they are copied again.
+   * Drops the copied pieces whose damage the broker has since repaired, so that they are copied again.
    * @throws StoreChangedError; the disk's error
    */
   dropRepaired(log: LiveLog): void {
@@ -57,7 +57,7 @@ export class PieceChain {
     for (const range of ranges) {
       for (let at = range.from; at < range.end; ) {
         const before = this.pieces.findLast(({ from, tail }) => tail && from < at)
-        // Skip the check when refilling a gap: the record before the gap may be damaged in the log by now.
+        // When filling a gap, do not verify the preceding record against the log, where it may be damaged by now.
         const guard = this.pieces.some(({ from }) => from > at) ? undefined : before?.tail
         const piece = await new PieceCopy({ ...this.#parts, log }, at, guard).run(range.end)
         this.pieces = [...this.pieces, piece].sort((one, other) => one.from - other.from)
@@ -86,7 +86,7 @@ export class PieceChain {
   }
 }
 
-/** Whether the log now has all of a piece's records, and also some that the piece lacks. */
+/** Whether the broker has repaired a damaged log range, so that the log has more records there than the backup. */
 function isRepaired(log: LiveLog, { damage, end, from, records }: BackupLogPiece): boolean {
   if (!log.has(from)) return false
   if (damage.length === 0)
@@ -102,7 +102,7 @@ function isRepaired(log: LiveLog, { damage, end, from, records }: BackupLogPiece
   return newCount > 0 && keptCount === records
 }
 
-/** Whether a log can be the continuation of saved pieces: it has one of their records, or begins after all of them. */
+/** Whether this is the log that earlier backups copied: it shares a record with them, or begins after their end. */
 export function continuesPieces(log: LiveLog, pieces: readonly BackupLogPiece[]): boolean {
   const marks = pieces.flatMap(({ head, tail }) => (head && tail ? [head, tail] : []))
   return marks.every(({ from }) => from < log.firstOffset) || marks.some((mark) => log.matchesMark(mark))

@@ -25,21 +25,21 @@ export class PieceCopy {
   readonly #chunk: Buffer
   #chunkBytes = 0
   /** Log offset after the last byte that was copied. */
-  #at: number
+  #logOffset: number
   #records = 0
   #batchedMessages: number | undefined
   #lastRecordAt = -1
-  #head: LogMark | undefined
-  #tail: LogMark | undefined
-  /** Bytes that the log must still have. Otherwise it was truncated, and later reads do not continue this piece. */
-  #guard: LogMark | undefined
+  #firstRecord: LogMark | undefined
+  #lastRecord: LogMark | undefined
+  /** Bytes read earlier, with their CRC. If the log no longer has them, it was truncated and the copy is invalid. */
+  #truncationGuard: LogMark | undefined
 
   /** @param before the last record of the previous piece */
   constructor(parts: PieceCopyParts, from: number, before: LogMark | undefined) {
     this.#parts = parts
     this.#from = from
-    this.#at = from
-    this.#guard = before
+    this.#logOffset = from
+    this.#truncationGuard = before
     this.#chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, parts.log.fileBytes))
   }
 
@@ -55,7 +55,7 @@ export class PieceCopy {
       await this.#write(file)
       return await file.keep((stored) => ({
         ...{ from: this.#from, end, ...stored, records: this.#records, damage: this.#damage },
-        ...{ head: this.#head, tail: this.#tail },
+        ...{ head: this.#firstRecord, tail: this.#lastRecord },
         ...(this.#batchedMessages !== undefined && { batchedMessages: this.#batchedMessages }),
       }))
     } finally {
@@ -71,32 +71,32 @@ export class PieceCopy {
       gaps.push({ from, end: Math.min(end, limit), reason }) > 0
     const walk = new LogWalk(bytes, this.#from, { end: limit, knownEnd: limit, passes }, CHUNK_BYTES)
     const { record } = walk
-    while (this.#at < limit && this.#at - this.#from < PIECE_BYTES) {
+    while (this.#logOffset < limit && this.#logOffset - this.#from < PIECE_BYTES) {
       const isRecord = walk.next() && record.physicalOffset < limit
       if (gaps.length > 0) for (const gap of gaps.splice(0)) await this.#copyDamagedRange(file, gap)
       if (!isRecord) {
         // The rest of the file is padding, so copy only the padding's header.
-        await this.#copyRaw(file, Math.min(this.#at + BLANK_BYTES, limit))
+        await this.#copyRaw(file, Math.min(this.#logOffset + BLANK_BYTES, limit))
         return limit
       }
       if (this.#chunkBytes + record.bytes > this.#chunk.length) await this.#write(file)
       const whole = record.buffer.subarray(record.at, record.at + record.bytes)
-      this.#head ??= { from: this.#at, end: walk.end, crc: crc32OfAll([whole]) }
-      this.#lastRecordAt = this.#at
-      this.#at = walk.end
-      this.#count(record)
+      this.#firstRecord ??= { from: this.#logOffset, end: walk.end, crc: crc32OfAll([whole]) }
+      this.#lastRecordAt = this.#logOffset
+      this.#logOffset = walk.end
+      this.#countRecord(record)
       if (whole.length > this.#chunk.length) await this.#write(file, whole)
       else this.#chunkBytes += whole.copy(this.#chunk, this.#chunkBytes)
     }
-    return this.#at
+    return this.#logOffset
   }
 
-  #count({ count, isBatch }: RecordScan): void {
+  #countRecord({ count, isBatch }: RecordScan): void {
     this.#records++
     if (isBatch) this.#batchedMessages = (this.#batchedMessages ?? 0) + count - 1
   }
 
-  /** Damaged bytes are copied too: the records after them keep their offsets, and a restore sets them aside. */
+  /** Copies a damaged log range as it is, so that later records keep their offsets. A restore cuts it out. */
   async #copyDamagedRange(file: BackupFileWriter, gap: DamagedRange): Promise<void> {
     this.#parts.log.reloadChecksums()
     const again = new LogWalk(this.#parts.log.fileAt(gap.from), gap.from, undefined, CHUNK_BYTES)
@@ -107,26 +107,27 @@ export class PieceCopy {
 
   async #copyRaw(file: BackupFileWriter, end: number): Promise<void> {
     await this.#write(file)
-    for (const chunk of this.#parts.log.chunksOf(this.#at, end)) {
-      this.#at += chunk.length
+    for (const chunk of this.#parts.log.chunksOf(this.#logOffset, end)) {
+      this.#logOffset += chunk.length
       await this.#write(file, chunk)
     }
   }
 
-  /** @param bytes the bytes to write, which end at log offset `#at` */
+  /** @param bytes the bytes to write, which end at log offset `#logOffset` */
   async #write(
     file: BackupFileWriter,
     bytes: Buffer = this.#chunk.subarray(0, this.#chunkBytes),
   ): Promise<void> {
     if (bytes.length === 0) return
     const { job, log } = this.#parts
-    if (this.#guard && !log.matchesMark(this.#guard)) throw new StoreChangedError('the log was cut')
-    const [from, end, tail] = [this.#lastRecordAt, this.#at, this.#tail]
+    if (this.#truncationGuard && !log.matchesMark(this.#truncationGuard))
+      throw new StoreChangedError('the log was cut')
+    const [from, end, tail] = [this.#lastRecordAt, this.#logOffset, this.#lastRecord]
     const skipped = from - (end - bytes.length)
     if (from >= 0 && skipped >= 0) {
-      this.#tail = { from, end, crc: crc32OfAll([bytes.subarray(skipped)]) }
-      this.#guard = this.#tail
-    } else if (tail) this.#tail = { from, end, crc: crc32OfAll([bytes], tail.crc) }
+      this.#lastRecord = { from, end, crc: crc32OfAll([bytes.subarray(skipped)]) }
+      this.#truncationGuard = this.#lastRecord
+    } else if (tail) this.#lastRecord = { from, end, crc: crc32OfAll([bytes], tail.crc) }
     file.add(bytes)
     this.#chunkBytes = 0
     // Close the log before waiting, so that a deleted file does not keep its disk space.

@@ -11,6 +11,6 @@ describe('QueueFacts', () => {
     const job = new Job({ clock: testHost().clock, yieldToEventLoop: () => Promise.resolve() })
     const facts = new QueueStateReader(disk, '/store')
     for (const { physicalOffset, queueOffset } of stored.slice(1))
-      assert.deepEqual(await facts.starts(job, physicalOffset, new Map()), [['T', 0, queueOffset]])
+      assert.deepEqual(await facts.findQueueStarts(job, physicalOffset, new Map()), [['T', 0, queueOffset]])
   })
 })

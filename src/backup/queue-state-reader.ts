@@ -34,7 +34,11 @@ export class QueueStateReader {
    * @param logFrom start of the log
    * @param deletedTopics a topic deleted after `logFrom` has restarted at offset 0
    */
-  async starts(job: Job, logFrom: number, deletedTopics: ReadonlyMap<string, number>): Promise<QueueStart[]> {
+  async findQueueStarts(
+    job: Job,
+    logFrom: number,
+    deletedTopics: ReadonlyMap<string, number>,
+  ): Promise<QueueStart[]> {
     const starts: QueueStart[] = []
     if (logFrom === 0) return starts
     const folders = new TopicFolders(this.#disk, this.#dir)
@@ -42,9 +46,9 @@ export class QueueStateReader {
     for (const name of this.#disk.listSync(this.#dir)) {
       const topic = folders.topicOf(name)
       if (topic === undefined || (deletedTopics.get(topic) ?? -1) >= logFrom) continue
-      for (const queueId of this.#idsIn(`${this.#dir}/${name}`)) {
+      for (const queueId of this.#queueIdsIn(`${this.#dir}/${name}`)) {
         const dir = `${this.#dir}/${name}/${queueId}`
-        const offset = this.#readWithRetry(dir, () => this.#lastBefore(dir, logFrom))?.end ?? 0
+        const offset = this.#readWithRetry(dir, () => this.#lastEntryBefore(dir, logFrom))?.end ?? 0
         if (offset > 0) starts.push([topic, queueId, offset])
       }
       await job.yieldToEventLoop()
@@ -59,9 +63,11 @@ export class QueueStateReader {
   delayLevels(log: LiveLog, set: string): string {
     const delays = new Map<number, number | undefined>()
     const topicDir = `${this.#dir}/${SystemTopic.SCHEDULE}`
-    for (const queueId of this.#idsIn(topicDir)) {
+    for (const queueId of this.#queueIdsIn(topicDir)) {
       const dir = `${topicDir}/${queueId}`
-      const entry = this.#readWithRetry(dir, () => this.#lastBefore(dir, Number.POSITIVE_INFINITY))?.entry
+      const entry = this.#readWithRetry(dir, () =>
+        this.#lastEntryBefore(dir, Number.POSITIVE_INFINITY),
+      )?.entry
       if (!entry || !log.has(entry.physicalOffset)) continue
       const walk = new LogWalk(log, entry.physicalOffset, undefined, entry.bytes)
       if (!walk.next() || walk.record.topic !== SystemTopic.SCHEDULE) continue
@@ -70,13 +76,13 @@ export class QueueStateReader {
     return withDelays(set, delays)
   }
 
-  #idsIn(dir: string): number[] {
+  #queueIdsIn(dir: string): number[] {
     const list = (): string[] => (this.#disk.statSync(dir)?.isDirectory ? this.#disk.listSync(dir) : [])
     return (this.#readWithRetry(dir, list) ?? []).filter((name) => /^\d+$/.test(name)).map(Number)
   }
 
   /** Returns the last queue entry whose record is before a log offset, and the queue offset after that entry. */
-  #lastBefore(dir: string, logOffset: number): { end: number; entry?: QueueEntry } {
+  #lastEntryBefore(dir: string, logOffset: number): { end: number; entry?: QueueEntry } {
     const buffer = Buffer.alloc(CQ_ENTRY_BYTES)
     let first = 0
     for (const name of filesIn(this.#disk, dir).toReversed()) {

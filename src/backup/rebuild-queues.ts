@@ -47,7 +47,7 @@ export async function rebuildQueues(
     marks.save()
     const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
     await store.expiredQueues.applyEnds(Buffer.from(JSON.stringify({ ends })))
-    // Write checksums while the bytes are verified. The scrubber would accept damage from before its first pass.
+    // Write the log's checksums now, while it is verified. The scrubber would accept damage from before its first pass.
     job.begin('writing checksums', log.end - from)
     for await (const { position } of logScrub(store.log, store.checksums).check()) {
       job.reportProgress(Number(position) - from)

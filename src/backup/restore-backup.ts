@@ -3,7 +3,7 @@ import type { Host } from '../base/host.ts'
 import { firstFew } from '../base/written/first-few.ts'
 import { AcceptedDamage } from './accepted-damage.ts'
 import { BackupFolder, type BackupLocation } from './backup-folder.ts'
-import { readStored } from './check-backup.ts'
+import { verifyStoredFile } from './check-backup.ts'
 import type { Job } from './job.ts'
 import { damageIn, shortLogsIn } from './make-backup.ts'
 import type { BackupLogPiece, Manifest, SavedFile } from './manifest.ts'
@@ -61,7 +61,7 @@ function sourceOf(
       ...saved,
       bytes: saved.bytes,
       presence: presenceOf(folder.sizeOf(saved), saved.bytes),
-      read: (take) => readStored({ folder, job }, saved, { fileBytes, take }),
+      read: (take) => verifyStoredFile({ folder, job }, saved, { fileBytes, take }),
     }))
   return {
     streams: folder.target.streams,
@@ -85,7 +85,7 @@ async function chooseBackup(
   folder: BackupFolder,
   wanted: number | undefined,
 ): Promise<{ number: number; manifest: Manifest }> {
-  const numbers = folder.requireNumbers()
+  const numbers = folder.requireBackupNumbers()
   const number = wanted ?? numbers.at(-1) ?? 0
   if (!numbers.includes(number))
     throw new MqError(

@@ -16,7 +16,7 @@ export const RESTORED_SETTINGS_FOLDER = new StoreFile('restored-settings/', {
   backup: 'leftOut',
 })
 
-/** @throws MqError badSetting if the store has an unfinished restore. The advice for storeUnreadable would mislead */
+/** Refuses a store with an unfinished restore. @throws MqError badSetting; storeUnreadable's advice would mislead */
 export function refuseUnfinishedRestore(disk: Disk, rootDir: string): void {
   if (!RESTORE_MARK_FILE.existsIn(disk, rootDir)) return
   throw new MqError(

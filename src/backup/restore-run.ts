@@ -18,7 +18,7 @@ import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-
 import type { BackupSettings } from './backup-settings.ts'
 import type { Job } from './job.ts'
 import { bytesIn } from './manifest.ts'
-import { type KeyedStore, type PasswordKeyOptions, withKeys } from './password-keys.ts'
+import { type PasswordKeyOptions, type StoreWithKeys, withPasswordKeys } from './password-keys.ts'
 import { rebuildQueues } from './rebuild-queues.ts'
 import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 import {
@@ -48,7 +48,7 @@ export interface RestoreRunOptions extends PasswordKeyOptions {
 }
 
 export interface RestoreSummary {
-  /** Number of messages in the restored logs. A batch counts as one, unless an intact piece has its exact count. */
+  /** Number of restored messages. A batch counts as one, unless the backup has recorded its message count. */
   readonly records: number
   /** Restored files that came from outside the store, such as the settings file. */
   readonly settingFiles: readonly { readonly setting: string; readonly was: string; readonly path: string }[]
@@ -86,7 +86,7 @@ export class RestoreRun {
   readonly #order: RestoreRunOptions
   readonly #source: RestoreSource
   /** The stores to restore, with their password keys. */
-  readonly #stores: KeyedStore[] = []
+  readonly #stores: StoreWithKeys[] = []
   readonly #damaged = new Set<SourceContent>()
   /** New folders that have not been synced yet. */
   readonly #dirs = new Set<string>()
@@ -118,7 +118,7 @@ export class RestoreRun {
     job.begin('checking tables', bytesIn(all))
     await mapConcurrently(all, streams, (content) => run.#read(content))
     for (const store of stores) {
-      const keyed = await withKeys(host, store, order)
+      const keyed = await withPasswordKeys(host, store, order)
       // Check the decrypted files too, because they inherit the damage of their originals.
       for (const file of keyed.store.files) if (!store.files.includes(file)) await run.#read(file)
       run.#stores.push(keyed)
@@ -211,7 +211,7 @@ export class RestoreRun {
     written.close()
     const file = new ManifestFile(disk, settings.rootDir)
     this.#makeDir(disk, file.dir)
-    // Unlist the unreadable segments. Their loss was reported, and no broker would start with them.
+    // Remove unreadable segments from the list, or no broker would start. Their loss has been reported.
     file.writeSync({ ...list, segments: list.segments.filter(({ name }) => !written.unreadable.has(name)) })
   }
 
@@ -230,7 +230,7 @@ export class RestoreRun {
     this.#job.begin('restoring the log', bytesIn(pieces))
     let batchedMessages = 0
     const { streams } = this.#source
-    // Write small log files in parallel, because each has only one piece.
+    // Write small log files in parallel, because each is a single backup piece that cannot be split.
     const fileStreams = fileBytes > SMALL_FILE_BYTES ? 1 : streams
     await mapConcurrently([...byFile], fileStreams, ([start, own]) =>
       writeAndSync(disk, pathOf(start), async (file) => {

@@ -23,7 +23,7 @@ export interface SourceFile extends SourceContent {
 
 export interface SourcePiece extends SourceContent {
   readonly from: number
-  /** Extra messages in batch records, which count as one record each. */
+  /** Number of messages beyond the first in batch records. Add it to the record count to get the message count. */
   readonly batchedMessages?: number | undefined
 }
 
@@ -37,7 +37,7 @@ export interface SourceSegments {
   readonly files: readonly SourceFile[]
 }
 
-/** One store to restore. The fields mean the same as in `SavedStore`. */
+/** One store to restore. Its fields match those of `SavedStore`, a store's entry in a backup. */
 export interface SourceStore {
   readonly dir: string
   readonly files: readonly SourceFile[]

@@ -15,11 +15,18 @@ import type { BackupSettings } from './backup-settings.ts'
 import { lockFolder } from './folder-lock.ts'
 import { RESTORE_MARK_FILE, RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 
-const BUILT = [RESTORED_SETTINGS_FOLDER, LOG_FOLDER, QUEUES_FOLDER, INDEX_FOLDER, ABORT_FILE, CHECKPOINT_FILE]
+const BUILT_BY_RESTORE = [
+  RESTORED_SETTINGS_FOLDER,
+  LOG_FOLDER,
+  QUEUES_FOLDER,
+  INDEX_FOLDER,
+  ABORT_FILE,
+  CHECKPOINT_FILE,
+]
 
 /** Matches the paths that a restore writes into `storePathRootDir`. */
 const RESTORED_PATHS = new RegExp(
-  `^(${[...STATE_DIRS, ...BUILT.map(({ path }) => path)].join('|')}|(shard|replica)-\\d+)$`,
+  `^(${[...STATE_DIRS, ...BUILT_BY_RESTORE.map(({ path }) => path)].join('|')}|(shard|replica)-\\d+)$`,
 )
 
 /** The folders into which a backup is restored. */
@@ -50,7 +57,7 @@ export class RestoreTarget {
     const inLogs = this.#logDirs
       .filter((dir) => !begun?.includes(dir))
       .flatMap((dir) => [...filesIn(disk, dir).map((name) => `${dir}/${name}`), ...segmentsIn(disk, dir)])
-    const found = (begun ? undefined : this.#firstFile(disk, this.#rootDir)) ?? inLogs[0]
+    const found = (begun ? undefined : this.#firstFileBelow(disk, this.#rootDir)) ?? inLogs[0]
     if (found === undefined) return
     throw new MqError(
       'badSetting',
@@ -102,7 +109,7 @@ export class RestoreTarget {
         file.closeSync()
       }
       disk.syncDirSync(dir)
-      // Sync the parent too, or a power loss could lose the marker but keep the log in its other folders.
+      // Sync the parent too, or a power loss could lose the unfinished-restore file but keep a log stored elsewhere.
       syncOuterDir({ disk, log }, dirname(dir))
     }
   }
@@ -138,11 +145,11 @@ export class RestoreTarget {
     disk.syncDirSync(dirname(path))
   }
 
-  #firstFile(disk: Disk, dir: string): string | undefined {
+  #firstFileBelow(disk: Disk, dir: string): string | undefined {
     for (const name of disk.listSync(dir)) {
       const path = `${dir}/${name}`
       if (this.#mustKeep(path)) continue
-      const found = disk.statSync(path)?.isDirectory ? this.#firstFile(disk, path) : path
+      const found = disk.statSync(path)?.isDirectory ? this.#firstFileBelow(disk, path) : path
       if (found !== undefined) return found
     }
     return undefined

@@ -22,7 +22,7 @@ export function tableIn<Table extends SavedTable>(
   const journals = files
     .filter(({ path }) => path.startsWith(JOURNAL_FOLDER.pattern))
     .sort((one, other) => (one.path < other.path ? -1 : 1))
-  return filled(table, own.map(contentOf)[0], journals.map(contentOf))
+  return loadTableFrom(table, own.map(contentOf)[0], journals.map(contentOf))
 }
 
 /** @returns undefined if neither the table nor its previous version can be read */
@@ -35,8 +35,8 @@ export function readTable<Table extends SavedTable>(
   const journals = journalsIn(disk, dir).flatMap((name) => readFile(disk, `${dir}/${name}`) ?? [])
   const saved = readFile(disk, path)
   return (
-    (saved && filled(create(), saved, journals)) ??
-    filled(create(), readFile(disk, backupPathOf(path)), journals)
+    (saved && loadTableFrom(create(), saved, journals)) ??
+    loadTableFrom(create(), readFile(disk, backupPathOf(path)), journals)
   )
 }
 
@@ -51,7 +51,7 @@ function pathOf({ fileName }: SavedTable): string {
   return `config/${fileName}`
 }
 
-function filled<Table extends SavedTable>(
+function loadTableFrom<Table extends SavedTable>(
   table: Table,
   saved: Buffer | undefined,
   journals: readonly Buffer[],

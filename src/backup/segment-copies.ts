@@ -34,7 +34,7 @@ interface SegmentCopiesParts {
 /** The segments of one store that a backup has so far. A segment never changes, so its name identifies it. */
 export class SegmentCopies {
   readonly #parts: SegmentCopiesParts
-  /** The copied files, by their path from `pathsOf`. */
+  /** The copied segment files, by their path in the backup. */
   readonly #files = new Map<string, SegmentFile>()
 
   /**
@@ -62,31 +62,31 @@ export class SegmentCopies {
 
   /** Returns the paths of the segment files that are not copied yet. */
   missingPaths(list: SegmentList | undefined): string[] {
-    return this.#missing(list).map((entry) =>
+    return this.#uncopiedSegments(list).map((entry) =>
       entry.object === undefined
         ? this.#findSegmentPath(entry)
         : directoryCopyPath(this.#parts.place.rootDir, entry.name),
     )
   }
 
-  /** Copies the present segments, except those that the broker drops meanwhile. */
+  /** Copies the current segments before the backup's consistent cut. Skips those that the broker drops meanwhile. */
   async copyAhead(): Promise<void> {
-    for (const entry of this.#begin(this.list())) await this.#copy(entry)
+    for (const entry of this.#beginCopyPhase(this.list())) await this.#copy(entry)
   }
 
-  /** @throws StoreChangedError; the disk's error */
+  /** Copies the listed segments that the backup still lacks. @throws StoreChangedError; the disk's error */
   async save(list: SegmentList): Promise<SavedSegments> {
-    for (const entry of this.#begin(list))
+    for (const entry of this.#beginCopyPhase(list))
       if (!(await this.#copy(entry))) throw new StoreChangedError('a segment was replaced')
     return { list, files: list.segments.flatMap(pathsOf).flatMap((path) => this.#files.get(path) ?? []) }
   }
 
-  #missing(list: SegmentList | undefined): ManifestEntry[] {
+  #uncopiedSegments(list: SegmentList | undefined): ManifestEntry[] {
     return list?.segments.filter((entry) => pathsOf(entry).some((path) => !this.#files.has(path))) ?? []
   }
 
-  #begin(list: SegmentList | undefined): ManifestEntry[] {
-    const missing = this.#missing(list)
+  #beginCopyPhase(list: SegmentList | undefined): ManifestEntry[] {
+    const missing = this.#uncopiedSegments(list)
     const totalBytes = missing.reduce(
       (sum, { bytes, directoryBytes, object }) => sum + (object === undefined ? bytes : 0) + directoryBytes,
       0,
@@ -105,13 +105,13 @@ export class SegmentCopies {
       await this.#add(file)
     }
     const original = directoryCopyPath(this.#parts.place.rootDir, entry.name)
-    // The directory copy needs no check: a starting broker rebuilds a bad one from its segment.
+    // A segment's saved directory needs no check: a starting broker rebuilds a bad one from the segment.
     if (!this.#files.has(directoryPath))
       await this.#add(await this.#copyFile(original, directoryPath, entry.directoryBytes))
     return true
   }
 
-  /** Copies the directory of a segment in the bucket. The resume list omits these: they are many, and found by hash. */
+  /** Copies the directory of a segment in the bucket. A resumed backup finds such copies by hash, so none is listed. */
   async #copyRemote(entry: ManifestEntry, path: string): Promise<boolean> {
     const sealed = Buffer.alloc(entry.directoryBytes)
     const isIntact = [directoryCopyPath, secondDirectoryCopyPath].some(
@@ -188,7 +188,7 @@ export class SegmentCopies {
     }
   }
 
-  /** Checks the copy, because a second read of the original could return other bytes. */
+  /** Returns the damage in a copied segment, if any. Checks the copy, as rereading the original could differ. */
   #faultOf(entry: ManifestEntry, copyPath: string): string | undefined {
     const { disk, place } = this.#parts
     const segments = new OfflineSegments(disk, place, {

@@ -56,7 +56,7 @@ import { type BackupSource, raftPositionOf, refuseIncomplete } from './store-lay
 /** Maximum number of attempts at a backup step while the broker keeps changing its files. */
 const ATTEMPTS_MAX = 100
 
-/** After this many attempts, a store with segments is copied from `HeldFiles`, as its files may vanish too fast. */
+/** After this many attempts, a store with segments is copied from files held open, as they may vanish too fast. */
 const UNHELD_ATTEMPTS = 2
 
 export interface StoreBackupParts {
@@ -77,10 +77,10 @@ interface ConsistentCut {
   readonly segments: SegmentList | undefined
   /** The last record of the log. */
   readonly last: LogMark | undefined
-  /** More records to check later. The log still has them unless it was truncated. */
+  /** Earlier log records that are checked again after the copy, to detect that the log was truncated meanwhile. */
   readonly tails: readonly LogMark[]
   readonly facts: Pick<SavedLog, 'deletedTopics' | 'queueStarts' | 'shape'>
-  /** Log offset that an earlier checkpoint recorded. */
+  /** The log's end offset according to the store's last checkpoint. A shorter log has lost messages. */
   readonly savedEnd: number
   /** @throws StoreChangedError if the captured tables are inconsistent with a log that was read later */
   checkFit(later: LiveLog): void
@@ -159,7 +159,7 @@ export class StoreBackup {
     return this.#retryOnStoreChange(async () => this.#withFiles(catalogueIn))
   }
 
-  /** Whether a cross-group Kafka commit may follow `cutAt`. If the log cannot tell, any past transaction counts. */
+  /** Whether the log has a cross-group Kafka commit after `cutAt`. If unknown, whether it ever had a transaction. */
   async mayHaveCommittedAfter(cutAt: number): Promise<boolean> {
     const { disk, job } = this.#parts
     const queueDir = `${QUEUES_FOLDER.pathIn(this.#settings.rootDir)}/${PRODUCER_TRANSACTION_TOPIC}`
@@ -211,7 +211,7 @@ export class StoreBackup {
         if (!isHolding) await chain.extend(log, log.completeEnd)
         return log.findLastRecord()
       })
-      // Read the Raft term after the slow bulk copy, but before the log end, which must reach this term.
+      // Read the Raft term after the slow bulk copy but before the log end, so that the saved log is not older.
       const place = raftPositionOf(disk, this.#settings.rootDir)
       const copying = { chain, copies, isHolding }
       const cut = await this.#takeConsistentCut(lastAt, copying)
@@ -225,7 +225,10 @@ export class StoreBackup {
           )
         return {
           store: saved,
-          extend: async (log, last) => ({ ...saved, log: await this.#extend(cut, chain, { log, last }) }),
+          extend: async (log, last) => ({
+            ...saved,
+            log: await this.#extendSavedLog(cut, chain, { log, last }),
+          }),
         }
       } finally {
         cut.log.close()
@@ -249,8 +252,8 @@ export class StoreBackup {
     const deletedTopics = deletions()
     await job.yieldToEventLoop()
     refuseIncomplete(disk, this.#settings.rootDir)
-    // Read the segment list after the log start and before the log end: it then has all sorted records, and nothing
-    // caused by later ones.
+    // Read the segment list between reading the log's start and its end. It then has all records that have left the
+    // log, and no effects of records after that end.
     const segments = copies.list()
     const files = this.#openFiles()
     try {
@@ -291,7 +294,7 @@ export class StoreBackup {
     }
   }
 
-  /** @throws StoreChangedError */
+  /** Copies the state files, segments and log of a consistent cut. @throws StoreChangedError */
   #withFiles<Result>(read: (files: readonly OpenFile[]) => Result): Result {
     const files = this.#openFiles()
     try {
@@ -310,7 +313,7 @@ export class StoreBackup {
     return isLeftOut
   }
 
-  /** @returns undefined if the file has no hashes to encrypt */
+  /** Returns a state file with its password hashes encrypted; undefined if it has no hashes to encrypt. */
   #withEncryptedHashes(open: OpenFile, all: readonly OpenFile[]): OpenFile | undefined {
     const { path } = open
     if (this.#parts.folder.target.takesSecrets || !canHaveHashes(path)) return undefined
@@ -349,7 +352,7 @@ export class StoreBackup {
     }
   }
 
-  /** @throws StoreChangedError */
+  /** Extends the saved log up to a later record. @throws StoreChangedError */
   async #saveCut(
     cut: ConsistentCut,
     { chain, copies }: CopyProgress,
@@ -361,8 +364,8 @@ export class StoreBackup {
     return { files, segments, log }
   }
 
-  /** @throws StoreChangedError */
-  async #extend(
+  /** Reads the queues' start offsets and layout, which a restore cannot rebuild. @throws StoreChangedError */
+  async #extendSavedLog(
     cut: ConsistentCut,
     chain: PieceChain,
     later: Pick<ConsistentCut, 'last' | 'log'>,
@@ -376,7 +379,7 @@ export class StoreBackup {
     return saveLog({ ...cut, ...later, tails: cut.last ? [cut.last] : [] }, chain)
   }
 
-  /** @throws StoreChangedError */
+  /** Copies the log up to the cut's last record. @throws StoreChangedError if the log was truncated meanwhile */
   async #queueStateOf(
     log: LiveLog,
     last: LogMark | undefined,
@@ -386,7 +389,7 @@ export class StoreBackup {
     const facts = new QueueStateReader(this.#tolerantDisk, rootDir)
     const shape = { consumeQueueFileBytes, index, delayLevels: facts.delayLevels(log, delayLevels) }
     log.close()
-    const queueStarts = await facts.starts(this.#parts.job, log.firstOffset, deletedTopics)
+    const queueStarts = await facts.findQueueStarts(this.#parts.job, log.firstOffset, deletedTopics)
     // Retry if the last log file is gone, because its queue entries were deleted with it.
     if (last && !this.#tolerantDisk.statSync(log.pathOf(last.from)))
       throw new StoreChangedError('the end of the log was deleted')
@@ -399,7 +402,7 @@ export class StoreBackup {
     const { rootDir } = this.#settings
     const end = last?.end ?? log.firstOffset
     const losses: string[] = []
-    // A blank file counts as lost only on a replica, which replaces missing files without an operator's consent.
+    // A blank log file counts as lost only on a replica, which recreates missing files without asking the operator.
     const isReplica = DAMAGE_FILE.existsIn(this.#parts.disk, rootDir)
     for (let start = log.firstOffset; start < end; start += log.fileBytes)
       if (!log.has(start) || (isReplica && isBlankFile(log, start))) {

@@ -14,7 +14,7 @@ import { allLogDirs, type StoreDirs, type StoreSettings } from '../store/store-s
 import type { BackupSettings } from './backup-settings.ts'
 import type { SavedStore } from './manifest.ts'
 
-const READS_MAX = 5
+const RAFT_STATE_READS_MAX = 5
 
 /** A store to back up. */
 export interface BackupSource {
@@ -75,7 +75,7 @@ function raftStateOf(disk: Disk, rootDir: string): RaftFolderContent {
     try {
       return runToEnd(new RaftFolder(disk, rootDir).read())
     } catch (error) {
-      if (errnoOf(error) !== 'ENOENT' || attempt === READS_MAX) throw error
+      if (errnoOf(error) !== 'ENOENT' || attempt === RAFT_STATE_READS_MAX) throw error
     }
   }
 }

@@ -1,6 +1,6 @@
 import type { Host } from './host.ts'
 
-/** Boot times this close count as one boot: clocks drift, and a reboot adds the whole previous uptime. */
+/** Two computed boot times this close count as the same boot. Clock drift is smaller, and a real reboot is larger. */
 const SAME_BOOT_MS = 5000
 
 export type BootHost = Pick<Host, 'bootId' | 'bootTime'>
@@ -12,7 +12,7 @@ export function bootMarkOf({ bootId, bootTime }: BootHost): string {
   return `${atMs}@${machine}`
 }
 
-/** Whether the machine has not rebooted since `mark` was made. Without a boot id, a clock step counts as a boot. */
+/** Whether the machine has not rebooted since `mark`. Without a boot id, setting the clock looks like a reboot. */
 export function isCurrentBoot(
   { bootId, bootTime }: BootHost,
   mark: string,

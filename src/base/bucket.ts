@@ -35,9 +35,9 @@ export type BeforeRetry = () => Promise<void>
 /** The content of an object. It is read again for each attempt, so it need not fit into memory. */
 export interface ObjectBody {
   readonly bytes: number
-  /** Unsigned CRC-32. */
+  /** Unsigned CRC-32 of the object's content. */
   readonly crc: number
-  /** A chunk is valid until the next one is asked for. An error ends the call, which rejects with it. */
+  /** Yields the content. A chunk is valid until the next is requested. A thrown error fails the upload. */
   chunks(): AsyncIterable<Buffer> | Iterable<Buffer>
 }
 

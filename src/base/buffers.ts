@@ -1,6 +1,6 @@
 /** A buffer allocator. New buffers are not zeroed. */
 export interface Buffers {
-  /** @returns a buffer of at least this size */
+  /** Allocates a buffer of at least this size. */
   take(bytes: number): Buffer
   /** Gives back a buffer from `take`, at most once. Its bytes must not be used afterwards. */
   release(buffer: Buffer): void

@@ -5,7 +5,7 @@ import { StateFile } from './store-file.ts'
 
 type RepairHost = Pick<Host, 'disk' | 'fileRepairs' | 'log'>
 
-/** The broker's repairs skip this folder: the NameServer, possibly another process, repairs its own files. */
+/** The NameServer's folder. The broker does not repair it: the NameServer, possibly another process, does. */
 const NAMESRV_DIR = 'namesrv/'
 
 /** Repairs a store's state files from their twins, and twins from their files. The caller must own the store. */

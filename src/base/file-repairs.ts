@@ -1,6 +1,6 @@
 /** Repair counters of a server since its start. They outlive the store, which is reopened at each role change. */
 export class FileRepairs {
-  /** Damaged log bytes that were replaced. `fetchedBytes` is what other replicas sent for these repairs. */
+  /** Damaged log bytes that were replaced. `fetchedBytes` counts the bytes that other replicas sent for this. */
   logBytes = 0
   fetchedBytes = 0
   /** Damaged segment bytes that were replaced. Optional, because a `Host` of an older version lacks it. */

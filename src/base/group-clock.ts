@@ -69,7 +69,7 @@ export class GroupClock implements Clock {
     this.#isSettled = true
   }
 
-  /** Updates only `startedAheadMs` from a slave's time. Either clock may be wrong, so the earliest time counts. */
+  /** Raises `startedAheadMs` if a slave's clock is further behind. Either may be wrong, so the earliest counts. */
   compareStart(otherMs: number): void {
     const aheadMs = zeroIfWithinTolerance(this.machine.nowMs() - this.#jumpsMs - otherMs)
     this.startedAheadMs = Math.max(this.startedAheadMs, aheadMs)

@@ -27,7 +27,7 @@ export type HeapEstimators = Readonly<Partial<Record<MemoryKind, () => number>>>
 /** Estimated heap bytes of one unacknowledged delivery. */
 export const DELIVERY_BYTES = 192
 
-/** Fractions of the limit: for stored state, extra for per-connection state, and for one cache. */
+/** Fractions of the heap budget: for stored state, extra for per-connection state, and for one cache. */
 const [STORED_PART, TRANSIENT_PART, CACHE_PART] = [0.8, 0.1, 1 / 8]
 
 /** Maximum fraction of the limit that one memory category, user or connection must leave free for others. */
@@ -56,16 +56,16 @@ export interface MemoryRequester {
 export class HeapBudget {
   readonly limitBytes: number
   refusedCount = 0
-  /** Bytes of the last heap measurement that no estimate explains. The lower of the last two counts as `other`. */
+  /** Measured heap bytes that no estimate explains. The lower of the last two values is the category `other`. */
   unexplainedBytes = 0
-  readonly #estimates = new Set<{ readonly kind: MemoryKind; readonly bytes: () => number }>()
+  readonly #estimators = new Set<{ readonly kind: MemoryKind; readonly bytes: () => number }>()
   readonly #traffic = zeroUsage()
   /** Bytes added per user and category since usage was last below half of the limit. */
   readonly #addedBytesByUser = new Map<string, number>()
   #trafficBytes = 0
   #otherBytes = 0
   #loadedBytes: number | undefined
-  #isGranting = false
+  #isPreAdmitted = false
 
   constructor(limitBytes: number = Number.MAX_SAFE_INTEGER) {
     this.limitBytes = limitBytes
@@ -76,7 +76,7 @@ export class HeapBudget {
     return this.limitBytes * CACHE_PART
   }
 
-  /** Budget usage in percent. A user who has added most of the state or traffic is refused from about 87. */
+  /** Heap budget usage in percent. From about 87 %, the user who has added the most is refused more memory. */
   get percent(): number {
     const stateBytes = this.#stateBytes()
     const usedBytes = Math.max(stateBytes / STORED_PART, stateBytes + this.#trafficBytes)
@@ -94,16 +94,16 @@ export class HeapBudget {
 
   usage(): Record<MemoryKind, number> {
     const usage = { ...this.#traffic, other: this.#otherBytes }
-    for (const { bytes, kind } of this.#estimates) usage[kind] += bytes()
+    for (const { bytes, kind } of this.#estimators) usage[kind] += bytes()
     return usage
   }
 
   /** Registers heap estimators. @returns a function that unregisters them */
   track(estimates: HeapEstimators): () => void {
     const added = Object.entries(estimates).map(([kind, bytes]) => ({ kind: kind as MemoryKind, bytes }))
-    for (const each of added) this.#estimates.add(each)
+    for (const each of added) this.#estimators.add(each)
     return () => {
-      for (const each of added) this.#estimates.delete(each)
+      for (const each of added) this.#estimators.delete(each)
     }
   }
 
@@ -127,14 +127,14 @@ export class HeapBudget {
     return addedBytes !== undefined
   }
 
-  /** Like `admits`. @throws MqError outOfMemory */
+  /** Charges `bytes` of new state to the requesting user. @throws MqError outOfMemory if they do not fit */
   admit(kind: MemoryKind, bytes: number, requester?: MemoryRequester): void {
     if (!this.admits(kind, bytes, requester)) throw outOfMemory(kind)
   }
 
   /** Checks room for the sum of several later `admit` calls, and charges nothing. @throws MqError outOfMemory */
   checkRoomFor(kind: MemoryKind, bytes: number, requester: MemoryRequester = {}): void {
-    // Include the reserve of the category, which grows with the added bytes.
+    // Also count the headroom that this category must leave free, which grows with the added bytes.
     if (this.#userBytesAfter(kind, bytes * (1 + RESERVE_FRACTION), requester) === undefined)
       throw outOfMemory(kind)
   }
@@ -147,11 +147,11 @@ export class HeapBudget {
     change: () => Result,
   ): Result {
     this.admit(kind, bytes, requester)
-    this.#isGranting = true
+    this.#isPreAdmitted = true
     try {
       return change()
     } finally {
-      this.#isGranting = false
+      this.#isPreAdmitted = false
     }
   }
 
@@ -165,12 +165,12 @@ export class HeapBudget {
   hasRoom(kind: MemoryKind, ownBytes: number, addedBytes = 0): boolean {
     const { limitBytes } = this
     const trafficBytes = this.#trafficBytes + addedBytes
-    // A tenth of the limit always fits: that is the minimum for traffic, less the largest reserves.
+    // Traffic up to a tenth of the limit always fits: its guaranteed fifth, minus the largest possible headroom.
     if (trafficBytes * 10 <= limitBytes) return true
     // Each traffic category gets a small minimum, so that one cannot starve another.
     if (this.#traffic[kind] + addedBytes + this.#reserveOf(ownBytes) <= limitBytes * RESERVE_FRACTION)
       return true
-    // For other traffic, the backlog counts as stored state, so it leaves room for the consumers that drain it.
+    // Other traffic treats the backlog as stored state, so that consumers still get the memory to drain it.
     const backlogBytes = kind === 'backlog' ? 0 : this.#traffic.backlog
     const stateBytes = Math.min(this.#stateBytes() + backlogBytes, limitBytes * STORED_PART) - backlogBytes
     const reserveBytes = this.#traffic[kind] * RESERVE_FRACTION + this.#reserveOf(ownBytes)
@@ -179,7 +179,7 @@ export class HeapBudget {
 
   /** @returns the user's added bytes including `bytes`; 0 if memory is plentiful, undefined to refuse */
   #userBytesAfter(kind: MemoryKind, bytes: number, requester: MemoryRequester): number | undefined {
-    if (this.#isGranting) return 0
+    if (this.#isPreAdmitted) return 0
     const { limitBytes } = this
     const stateBytes = this.#stateBytes() + bytes
     if (2 * (stateBytes + this.#trafficBytes) <= limitBytes) {
@@ -205,7 +205,7 @@ export class HeapBudget {
 
   #stateBytes(): number {
     let sum = this.#otherBytes
-    for (const { bytes } of this.#estimates) sum += bytes()
+    for (const { bytes } of this.#estimators) sum += bytes()
     return sum
   }
 }

@@ -12,8 +12,8 @@ import type { Release } from './release.ts'
 export interface Host {
   readonly clock: Clock
   /**
-   * Separate clock for Raft ticks, for tests that advance `clock` by hours: each tick causes traffic between the
-   * members. Default: `clock`.
+   * Separate clock for Raft ticks, so that a test can advance `clock` by hours without causing Raft traffic for each
+   * tick. Default: `clock`.
    */
   readonly tickClock?: Clock
   readonly random: Random
@@ -144,7 +144,7 @@ export interface Disk {
   listSync(path: string): string[]
   list(path: string): Promise<string[]>
   statSync(path: string): FileStat | undefined
-  /** Sets a file's modification time. Omitted by the disk wrappers that only a broker uses. */
+  /** Sets a file's modification time. Optional, because a running broker never needs it. */
   setModifiedSync?(path: string, modifiedMs: number): void
   /**
    * Offset after the last non-zero byte of a file at or after `position`; `position` if only zeros
@@ -220,7 +220,7 @@ export interface Disk {
 /** A folder with commit log files. */
 export interface LogFolder {
   readonly dir: string
-  /** Whether other stores may use the folder too, because it is outside the store directory or a mount inside it. */
+  /** Whether other stores may use this log folder too: it is outside the store directory, or a mount inside it. */
   readonly isApart: boolean
 }
 
@@ -314,11 +314,11 @@ export interface Revocations {
 export interface ServerTls {
   /** `permissive` serves plain connections too. `enforcing` closes them, unless this `Net` opened them itself. */
   readonly mode: 'permissive' | 'enforcing'
-  /** The setting that logs name as the reason for `enforcing`. Default: tlsServerMode. */
+  /** Name of the setting that has turned on the mode `enforcing`, for log messages. Default: tlsServerMode. */
   readonly enforcedBy?: string
   /** Whether clients may or must send a certificate. A certificate that is sent is always verified. */
   readonly clientAuth: 'none' | 'optional' | 'require'
-  /** Read for every new connection, so a replaced object takes effect without a restart. */
+  /** The server's certificate and key. Read for every new connection, so a replacement needs no restart. */
   readonly credentials: TlsCredentials
   /**
    * Whether `credentials` is read only at the first handshake. If that throws, the connection is closed and the reason
@@ -342,7 +342,7 @@ export interface ClientTls {
    * because certificates contain only the address for other machines.
    */
   readonly ownCertificate?: string | undefined
-  /** Read for every new connection. */
+  /** The client's certificate, key and trusted authorities. Read for every new connection. */
   readonly credentials: TlsCredentials
 }
 
@@ -360,7 +360,7 @@ export interface NetSecurity {
   readonly isProxy?: ((host: string) => boolean) | undefined
   readonly server?: ServerTls | undefined
   readonly client?: ClientTls | undefined
-  /** Local processes to which plain connections begin with an authentication token. Default: those of `server`. */
+  /** Sibling processes, which get an authentication token instead of a TLS handshake. Default: `server.siblings`. */
   readonly siblings?: Siblings | undefined
 }
 
@@ -416,7 +416,7 @@ export interface Connection {
   whenTlsKnown?(callback: () => void): void
   /** Whether another member of the Raft group relays this connection for the client `remote`. Default: false. */
   readonly isRelayed?: boolean
-  /** Whether the relaying broker is the leader of another broker group. Default: false. */
+  /** Whether this connection is relayed by the leader of another broker group. Default: false. */
   readonly isFromGroup?: boolean
   /** Sets the one callback for when the relaying broker stops. The callback can run repeatedly. */
   onRelayStop?(callback: () => void): void

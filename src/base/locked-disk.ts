@@ -86,7 +86,7 @@ export class LockedDisk implements Disk {
 
   /** Releases all locks. */
   release(): void {
-    // in reverse order: the first lock removes files that are shared by several
+    // Release in reverse order, because the first lock removes files that the others use too.
     for (const lock of this.#locks.toReversed()) lock.release()
   }
 

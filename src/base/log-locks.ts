@@ -48,7 +48,7 @@ export async function lockLogFolder(
       failures.push(error)
     }
   }
-  // One lock is enough: the parent folder may belong to another user.
+  // Continue if any of the lock files could be locked: the parent folder may belong to another user.
   if (failures.length === 0 || failures.length < paths.length) return
   to.log.warn(
     { path: place.dir, error: messageOf(failures[0]) },

@@ -4,7 +4,7 @@ import type { Peer } from './peer.ts'
 import type { Steps } from './steps.ts'
 import { STEPS_PER_CLOCK_READ, WorkSlices } from './work-slices.ts'
 
-/** A body of this size can be parsed in one step. */
+/** A request body up to this size is parsed in one step. */
 export const SMALL_BODY_BYTES = 16 * 1024
 
 /** A request with a small body runs this many steps before it can be paused. Ordinary requests have fewer. */
@@ -25,8 +25,8 @@ export interface LongRequest {
 export class LongRequests {
   readonly #clock: Clock
   /**
-   * Completion of the last request in each size class. A parsed body takes many times its size, so large requests run
-   * one at a time. Smaller ones do not wait for them.
+   * The last running request of each body size class. Parsing takes much memory, so large requests of one class run one
+   * at a time. Smaller ones do not wait for them.
    */
   readonly #lastBySize = new Map<number, Promise<void>>()
   #isStopped = false

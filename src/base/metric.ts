@@ -7,7 +7,7 @@ export interface Sample {
   readonly value: number
 }
 
-/** A metric's samples; equal labels are summed. An undefined item lets the scrape pause during a long search. */
+/** A metric's samples; those with equal labels are summed. Yielding undefined lets the scrape pause. */
 export type Samples = Iterable<Sample | undefined>
 
 /** A metric, and how its values are read from `Source` during a scrape. */

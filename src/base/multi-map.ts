@@ -2,7 +2,7 @@
 export class MultiMap<Key, Item> {
   readonly #sets = new Map<Key, Set<Item>>()
 
-  /** Returns a copy of a key's items, so that they may be deleted in a loop over it. */
+  /** Returns a copy of a key's items, so that the caller may delete items while iterating. */
   of(key: Key): Item[] {
     return [...(this.#sets.get(key) ?? [])]
   }

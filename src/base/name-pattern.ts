@@ -6,7 +6,7 @@ import { timedSearch } from './host/real/timed-search.ts'
 const SOURCE_LENGTH_MAX = 8192
 const NAME_LENGTH_MAX = 255
 
-/** A search with at most this many worst-case steps uses V8's engine without a timeout, which is cheapest. */
+/** A regex search of at most this many worst-case steps runs in V8 without a timeout, which is cheapest. */
 const UNTIMED_STEPS_MAX = 10_000_000
 
 /** Timeouts of successive search attempts. The retries cover a process that the machine has paused. */
@@ -49,7 +49,7 @@ export class NamePattern {
       if (foreign) throw new SyntaxError(`${foreign} is not supported; use JavaScript's syntax`)
       const isTimed = (length: number): boolean => stepsMaxOf(tokens, length) > UNTIMED_STEPS_MAX
       this.#timedFromLength = firstIndex(0, NAME_LENGTH_MAX + 1, isTimed)
-      // V8 compiles at the first search, which can fail too
+      // Search once now, because V8 compiles the expression only at the first search, which can fail too.
       this.search('')
     } catch (cause) {
       throw new MqError(
@@ -85,7 +85,7 @@ export class NamePattern {
 
 /** Upper bound of a backtracking search's steps: start positions times paths times steps per path. */
 function stepsMaxOf(tokens: readonly string[], length: number): number {
-  // Repeated groups and back references have no useful bound.
+  // Repeated groups and back references can backtrack without a useful bound on their steps.
   if (tokens.some((token) => /^(\).|\\[1-9k])/.test(token))) return Number.POSITIVE_INFINITY
   const whole = { earlierPaths: 0, paths: 1 }
   const outer: (typeof whole)[] = []

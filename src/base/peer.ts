@@ -22,7 +22,7 @@ export interface Peer {
 
 /** What an admin tool claims about itself and its user, for the audit log. It is not verified yet. */
 export interface StatedOrigin {
-  /** Name of the tool. */
+  /** Name of the admin tool that has sent the request. */
   readonly via: string
   /** IP address of the user for whom the tool acts. */
   readonly address?: string | undefined
@@ -53,7 +53,7 @@ export interface ResponseBackpressure {
   defers(bytes: number, retry: () => void): boolean
 }
 
-/** Strings of a waiting request count as memory from this length. The request limit bounds shorter ones. */
+/** A waiting request's strings count as used memory from this length. Shorter ones are bounded by the request limit. */
 const COUNTED_LENGTH_MIN = 1024
 
 /** A filter takes about this much memory for each character of its expression. */

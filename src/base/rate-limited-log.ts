@@ -3,7 +3,7 @@ import type { Clock, Logger } from './host.ts'
 const INTERVAL_MS = 1000
 
 /** Limit of tracked log texts. They should be constants, so this only guards against a variable one. */
-const TEXTS_MAX = 256
+const TRACKED_TEXTS_MAX = 256
 
 /**
  * A rate-limited logger for events that a client can cause without limit. It writes each text at most once per second.
@@ -42,7 +42,7 @@ export class RateLimitedLog implements Logger {
       last.count++
       return
     }
-    if (this.#byText.size >= TEXTS_MAX) this.#byText.clear()
+    if (this.#byText.size >= TRACKED_TEXTS_MAX) this.#byText.clear()
     this.#byText.set(text, { count: 0, loggedMs: nowMs })
     this.#log[level]({ ...fields, count: (last?.count ?? 0) + 1 }, text)
   }

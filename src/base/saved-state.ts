@@ -63,7 +63,7 @@ export class SavedState<Value> {
    * @throws as `read`
    */
   inspect(): TwinnedRead<unknown> {
-    return this.#reading(this.#codec.decode)
+    return this.#readWithTwin(this.#codec.decode)
   }
 
   /**
@@ -82,7 +82,7 @@ export class SavedState<Value> {
     }
   }
 
-  /** Replaces an undecodable file by its `.bak`, or deletes it. For self-checking files whose old versions work. */
+  /** Replaces an undecodable file by its `.bak`, or deletes it. Only for checksummed files whose old versions work. */
   dropIfDamaged(log: Logger): void {
     const { path } = this
     const content = readOrEmptyIfDamaged(this.#disk, path)
@@ -104,7 +104,7 @@ export class SavedState<Value> {
     return this.#twinned?.replace([content]) ?? replaceFile(this.#disk, this.path, content)
   }
 
-  /** @param isRepeated writes even an unchanged value, so that the `.bak` has it too */
+  /** Replaces the file, blocking. @param isRepeated writes even an unchanged value, so that the `.bak` has it too */
   replaceSync(value: Value, isRepeated = false): void {
     const content = this.#codec.encode(value)
     if (!isRepeated && this.#isSaved(content)) return
@@ -124,16 +124,16 @@ export class SavedState<Value> {
     this.#twinned?.appended(bytes, at)
   }
 
-  /** Whether to skip the write: a `.bak` equal to its file would hide a later write by a program without twins. */
+  /** Whether file and twin have this content already. Rewriting would keep the `.bak` from revealing other writers. */
   #isSaved(content: Buffer): boolean {
     return this.#twinned?.has(content) ?? false
   }
 
   #newest<Result>(accept: (content: Buffer) => Result): { value: Result; isBackup: boolean } | undefined {
-    return this.#twinned ? this.#reading(accept).found : readNewest(this.#disk, this.path, accept)
+    return this.#twinned ? this.#readWithTwin(accept).found : readNewest(this.#disk, this.path, accept)
   }
 
-  #reading<Result>(accept: (content: Buffer) => Result): TwinnedRead<Result> {
+  #readWithTwin<Result>(accept: (content: Buffer) => Result): TwinnedRead<Result> {
     if (!this.#twinned) return { found: undefined, verdict: undefined }
     return runToEnd(
       this.#twinned.readInSteps(function* (content) {

@@ -12,7 +12,7 @@ export interface Setting<Value> {
   readonly form: string
   /** Bounds and unit for the docs. */
   readonly bounds: string
-  /** Whether `updateBrokerConfig` may change it while the broker runs. Never for paths and programs (R24). */
+  /** Whether `updateBrokerConfig` may change the setting at runtime. Never true for paths and programs (rule R24). */
   readonly isDynamic: boolean
   /**
    * Whether the value is left out of all output. It is read from files and the environment only, as other users of the

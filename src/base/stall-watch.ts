@@ -2,7 +2,7 @@ import type { Clock, Timer } from './host.ts'
 
 const CHECK_INTERVAL_MS = 1000
 
-/** Other processes wait this long before they consider a process dead. */
+/** Shortest suspension that counts as a stall. Other processes wait this long before they consider a process dead. */
 const STALL_MS_MIN = 2000
 
 /**

@@ -99,7 +99,7 @@ const JOB_STEPS_PER_SLICE = 256
 /** Runs any number of generator jobs concurrently, in time slices. Each starts at once; most need one slice. */
 export class StepJobs {
   readonly #clock: Clock
-  readonly #open = new Set<Steps>()
+  readonly #unfinishedJobs = new Set<Steps>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -113,19 +113,19 @@ export class StepJobs {
 
   /** Runs all unfinished jobs to their end now. */
   finish(): void {
-    for (const steps of this.#open) runToEnd(steps)
+    for (const steps of this.#unfinishedJobs) runToEnd(steps)
   }
 
   /** Cancels all unfinished jobs. */
   cancel(): void {
-    for (const steps of this.#open) steps.return()
+    for (const steps of this.#unfinishedJobs) steps.return()
   }
 
   async #continue(steps: Steps, slices: WorkSlices): Promise<void> {
-    this.#open.add(steps)
+    this.#unfinishedJobs.add(steps)
     do await slices.pause()
     while (!endsInSlice(steps, slices))
-    this.#open.delete(steps)
+    this.#unfinishedJobs.delete(steps)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Clock } from './host.ts'
 
-/** Socket writes that a turn always makes; further ones can be deferred. Each takes about 10 microseconds. */
+/** Socket writes (about 10 microseconds each) that a turn always makes. Further ones can be deferred. */
 const WRITES_AT_ONCE = 512
 const LATE_WRITES_MS_PER_TURN = 6
 

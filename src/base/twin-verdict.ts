@@ -14,17 +14,17 @@ export interface Evidence {
   readonly twin: TwinContent
   readonly content: Buffer | undefined
   readonly backup: Buffer | undefined
-  /** How much earlier than its twin the file was modified. */
+  /** How much older the file's modification time is than its twin's. */
   readonly olderMs: number
   /** How much later than the twin both the file and its `.bak` were modified. */
   readonly bothNewerMs: number
   readonly mayBeDeleted: boolean
 }
 
-/** A file this much older than its twin is an outdated version. Less may be an edit after a clock change. */
+/** A file this much older than its twin is an outdated version. A smaller gap may be an edit after a clock change. */
 const OLDER_MS_MAX = 30 * 60_000
 
-/** A file must be this much newer than its twin to count: copying a store sets new times in any order. */
+/** File and `.bak` must be this much newer than the twin to suggest another writer: a copy reorders times. */
 const NEWER_MS_MIN = 1000
 
 /** Whether a file differs from its twin by damage or intent (docs/decisions/0037-small-files-have-twins.md). */

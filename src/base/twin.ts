@@ -11,7 +11,7 @@ export interface TwinHead {
   readonly sum: number
   /** Checksum of the `.bak`; 0 without one. */
   readonly backupSum: number
-  /** The twin's modification time when it was written. Copying the twin changes the time, but not this field. */
+  /** The twin's modification time when it was written. It differs from the actual time if the twin was copied since. */
   readonly writtenMs: number
   /** Checksums of earlier versions, the newest first. */
   readonly earlier: readonly number[]
@@ -97,7 +97,7 @@ export class Twin {
       writeHeader(file, { bytes, sum, backupSum, writtenMs: this.#modifiedMs }, before)
       await file.datasync()
     } catch (error) {
-      this.#failed(error)
+      this.#deleteAfterError(error)
     } finally {
       file?.closeSync()
     }
@@ -126,7 +126,7 @@ export class Twin {
       )
       file.datasyncSync()
     } catch (error) {
-      this.#failed(error)
+      this.#deleteAfterError(error)
     } finally {
       file?.closeSync()
     }
@@ -155,7 +155,7 @@ export class Twin {
     return this.#disk.openSync(this.path, 'create')
   }
 
-  #failed(error: unknown): void {
+  #deleteAfterError(error: unknown): void {
     this.delete()
     if (!isDiskFull(error)) throw error
   }

@@ -162,7 +162,7 @@ export class TwinnedFile {
       `${path} ${reason}; restoring it from its twin. If the change was intended, stop the server, ${step}, and delete ${this.twin.path}`,
     )
     this.#disk.mkdirSync(dirname(path))
-    // Copy the damaged file: after a rename and a crash, it would count as deleted.
+    // Keep the damaged file by copying it. After a rename and a crash, it would look deleted by an operator.
     const rejected = readOrEmptyIfDamaged(this.#disk, path)
     if (rejected) replaceWithoutBackupSync(this.#disk, rejectedPathOf(path), rejected)
     // Use a `.part` file, because a concurrent write of the server may be using the temporary file.

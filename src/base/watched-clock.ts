@@ -3,7 +3,7 @@ import type { Clock, LocalTime, Timer } from './host.ts'
 /** Smaller changes of the wall clock are adjustments (NTP) and ignored. Durations may be wrong by as much. */
 const STEP_MS = 20
 
-/** A larger change of the clock offset is measured again: a wrong offset would later look like a clock change. */
+/** If the offset between wall and monotonic clock changes by more, it is measured again to rule out a bad reading. */
 const REMEASURE_MS = 2
 
 /** Accuracy with which the system reports how long it was suspended. */

@@ -16,7 +16,7 @@ export class WorkSlices {
   readonly #turn: TurnBudget
   readonly #stepsPerSlice: number
   #steps = 0
-  #readAtSteps = 0
+  #nextClockReadStep = 0
 
   constructor(clock: Clock, stepsPerSlice = 256) {
     this.#turn = TurnBudget.of(clock)
@@ -31,12 +31,12 @@ export class WorkSlices {
   isDue(weight = 1): boolean {
     this.#steps += weight
     if (this.#steps < this.#stepsPerSlice) {
-      if (this.#steps < this.#readAtSteps) return false
-      this.#readAtSteps = this.#steps + STEPS_PER_CLOCK_READ
+      if (this.#steps < this.#nextClockReadStep) return false
+      this.#nextClockReadStep = this.#steps + STEPS_PER_CLOCK_READ
       if (!this.#turn.isUsedUp()) return false
     }
     this.#steps = 0
-    this.#readAtSteps = STEPS_PER_CLOCK_READ
+    this.#nextClockReadStep = STEPS_PER_CLOCK_READ
     return true
   }
 

@@ -14,9 +14,9 @@ export interface BrokerSettings {
   readonly slaveReadEnable?: boolean
   /** Address that clients get (advertisedAddress, or brokerIP1 and listenPort). Tools and other brokers know the broker by it. */
   readonly advertised: Endpoint
-  /** With advertisedAddress: the address in the broker's own network, with the port that it listens on. */
+  /** The address that the broker listens on in its own network. Set if clients get a different advertisedAddress. */
   readonly direct?: Endpoint | undefined
-  /** The IP address of the `direct` endpoint. Default: that endpoint's host. */
+  /** The IP address at which the broker is reached in its own network. Default: the host of `direct`. */
   readonly directIp?: string | undefined
   /** `advertised` with an IP address instead of a host name. It is part of message ids. */
   readonly storeHost: Endpoint
@@ -44,7 +44,7 @@ export interface BrokerSettings {
   /** Milliseconds that pulls wait for messages if `longPollingEnable` is off. */
   readonly shortPollingTimeMills: number
   readonly litePullMessageEnable: boolean
-  /** Whether to check the offsets of consumers that return long after a log loss (`LateReaders`). */
+  /** Whether to check the offsets of consumers that return long after the log has lost its end and reused offsets. */
   readonly checkLateConsumers: boolean
   /** Whether consumers may filter by SQL92. */
   readonly enablePropertyFilter: boolean

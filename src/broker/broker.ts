@@ -73,7 +73,7 @@ import { RemoteLoads } from './topics/view/remote-loads.ts'
 /** Creates a broker feature that is not part of the core, such as the state of a protocol module. */
 export interface FeatureFactory<Feature extends BrokerFeature = BrokerFeature> {
   readonly name: string
-  /** The feature's files apart from tables. Listed here because backups and truncations run without a broker. */
+  /** The feature's store files, besides tables. Listed here, as backups and truncations run without a broker. */
   readonly files?: readonly StoreFile[]
   /** Called when the core and the features of earlier factories exist, before the store opens. */
   create(broker: Broker): Feature
@@ -279,12 +279,12 @@ export class Broker {
     this.#features.splice(index, 0, ...features)
   }
 
-  /** Opens and recovers the broker. See `Lifecycle.open`. */
+  /** Opens the store and the tables, and recovers them. */
   open(): RecoveryReport {
     return this.lifecycle.open()
   }
 
-  /** Stops the broker. See `Lifecycle.close`. */
+  /** Stops the broker and closes its store. */
   close(): Promise<void> {
     return this.lifecycle.close()
   }

@@ -67,6 +67,6 @@ export function lastFeatures(broker: {
   readonly deletions: Deletions
   readonly tierState: TierState
 }): BrokerFeature[] {
-  // A new leader deletes topics only after all else has started. A slave gets the tier table after all others.
+  // These come last: a new leader deletes topics after all else has started, and slaves get the tier table last.
   return [broker.deletions, { tables: [broker.tierState.table] }]
 }

@@ -8,9 +8,9 @@ export interface PopSettings {
   readonly popFromRetryProbabilityForPriority: number
   /** Whether a higher number is a higher priority. */
   readonly priorityOrderAsc: boolean
-  /** Whether retry topics have names of version 2. */
+  /** Whether pop retry topics use RocketMQ's version 2 names, `%RETRY%group+topic`. */
   readonly enableRetryTopicV2: boolean
-  /** Whether retry topics with names of version 1 are still read if version 2 is on. */
+  /** Whether pop retry topics with version 1 names (`%RETRY%group_topic`) are still read when version 2 is on. */
   readonly retrieveMessageFromPopRetryTopicV1: boolean
   /** Whether consumers get the retry topic's name for its messages, instead of the original topic. */
   readonly popResponseReturnActualRetryTopic: boolean

@@ -60,7 +60,7 @@ async function neededFrom(broker: StoreOwnerParts, minOffset: number): Promise<n
   return Math.min(broker.replication?.neededFrom ?? minOffset, retainedFrom)
 }
 
-/** Like `neededFrom` on a full disk, where rolling may lack space. Only durable timers still keep their files. */
+/** The first log offset still needed on a full disk. Only timers that must survive a full disk keep their files. */
 async function neededOnFullDisk(broker: StoreOwnerParts, minOffset: number): Promise<number> {
   const { role, timers } = broker
   if (!timers.usesDurableTimers) return minOffset

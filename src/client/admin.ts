@@ -4,9 +4,9 @@ import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-c
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import {
-  CHANGED_GROUPS,
+  ALL_GROUPS_FIELD,
+  CHANGED_GROUPS_FIELD,
   EXPLICIT_VALUES_FIELD,
-  JOINED_GROUPS,
   SCOPE_FIELD,
 } from '../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../protocol/model/message-queue.ts'
@@ -31,10 +31,10 @@ import type { ClientInstance } from './cluster/client-instance.ts'
 /** Request timeout, as in mqadmin. A busy RocketMQ broker can need over 3 s for GET_BROKER_RUNTIME_INFO. */
 const TIMEOUT_MS = 5000
 
-/** Timeout for slow requests. A group can have offsets in 100,000 queues, which the broker reads in slices. */
+/** Timeout for slow requests, such as for a group's offsets in 100,000 queues, which the broker reads in slices. */
 const PROGRESS_TIMEOUT_MS = 15_000
 
-/** Requests that get the longer timeout. The broker itself waits 10 s for its webhook or bucket. */
+/** Codes of the requests that get the longer timeout. For some, the broker waits 10 s for its webhook or bucket. */
 const SLOW_CODES: readonly number[] = [
   RequestCode.QUERY_MESSAGE,
   31_157, // TERN_IMPORT_DEVICES of the module mqtt
@@ -121,8 +121,8 @@ export class Admin {
     const put = async ({ address, name }: (typeof masters)[number]): Promise<void> => {
       if (reached.has(name)) return
       const fields = (await this.ask(address, command, options)).extFields
-      for (const each of fields[JOINED_GROUPS]?.split(';') ?? [name]) reached.add(each)
-      for (const each of fields[CHANGED_GROUPS]?.split(';') ?? [name]) placed.add(each)
+      for (const each of fields[ALL_GROUPS_FIELD]?.split(';') ?? [name]) reached.add(each)
+      for (const each of fields[CHANGED_GROUPS_FIELD]?.split(';') ?? [name]) placed.add(each)
     }
     const first = masters.slice(0, 1).map(put)
     await Promise.allSettled(first)

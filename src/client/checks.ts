@@ -4,7 +4,7 @@ import { ClientError, clientErrorOf } from './client-error.ts'
 
 /** A validation rule for an option or argument. */
 export interface Rule {
-  /** Follows "must be" in the error message. */
+  /** Describes the valid values. Error messages put this text after "must be". */
   readonly expected: string
   readonly accepts: (value: unknown) => boolean
   readonly isRequired?: boolean
@@ -23,7 +23,7 @@ export const text: Rule = { expected: 'a string', accepts: (value) => typeof val
 
 export const secret: Rule = { ...text, isSecret: true }
 
-export const yesOrNo: Rule = {
+export const booleanRule: Rule = {
   expected: 'true or false',
   accepts: (value) => typeof value === 'boolean',
 }
@@ -33,7 +33,7 @@ export const callback: Rule = {
   accepts: (value) => typeof value === 'function',
 }
 
-/** Rule for a time limit. A computed limit may be negative, which means that it has passed. */
+/** Rule for a time limit in milliseconds. It allows negative values, as a computed limit may have expired already. */
 export const milliseconds: Rule = {
   expected: 'a number of milliseconds',
   accepts: (value) => typeof value === 'number' && !Number.isNaN(value),
@@ -100,7 +100,7 @@ export function oneOf(...values: readonly string[]): Rule {
   }
 }
 
-export function objectWith(expected: string, ...methods: readonly string[]): Rule {
+export function objectWithMethods(expected: string, ...methods: readonly string[]): Rule {
   return { expected, accepts: (value) => hasMethods(value, methods) }
 }
 
@@ -109,11 +109,11 @@ export function required(rule: Rule): Rule {
 }
 
 /** Returns a rule for an object whose fields have their own rules. */
-export function optionsBy<Options>(fields: RulesOf<Options>): Rule {
+export function objectRuleOf<Options>(fields: RulesOf<Options>): Rule {
   return { expected: 'an object', accepts: isRecord, fields }
 }
 
-/** @throws ClientError invalidParameter with the name, what the value must be and what it is */
+/** Validates a value. @throws ClientError invalidParameter with the name, the expected and the given value */
 export function check(name: string, value: unknown, rule: Rule): void {
   if (!rule.accepts(value)) throw invalidValueError(name, rule, value)
   if (rule.fields) checkFields(`${name}.`, value, rule.fields)
@@ -209,7 +209,7 @@ function hasMethods(value: unknown, methods: readonly string[]): boolean {
   return methods.every((name) => typeof owner[name] === 'function')
 }
 
-export const LOGGER_RULE: Rule = objectWith(
+export const LOGGER_RULE: Rule = objectWithMethods(
   'a logger with the methods debug, info, warn and error',
   ...['debug', 'info', 'warn', 'error'],
 )

@@ -39,7 +39,7 @@ const codesOfResponses: ReadonlyMap<number, ClientErrorCode> = new Map([
 export interface ClientErrorOptions extends ErrorOptions {
   /** RocketMQ's response code, if a server returned one. */
   readonly responseCode?: number
-  /** Header fields of that response. */
+  /** Header fields of the server's error response. */
   readonly fields?: Readonly<Record<string, string>>
 }
 

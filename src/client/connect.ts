@@ -4,16 +4,16 @@ import type { Credentials } from '../protocol/frame/signature.ts'
 import { abortable } from './async/abortable.ts'
 import {
   abortSignal,
+  booleanRule,
   checkOptions,
   isRecord,
   LOGGER_RULE,
-  objectWith,
+  objectWithMethods,
   type Rule,
   type RulesOf,
   secret,
   text,
   textOrTexts,
-  yesOrNo,
 } from './checks.ts'
 import { Client } from './client.ts'
 import { ClientError, clientErrorOf } from './client-error.ts'
@@ -70,25 +70,25 @@ export interface TlsOptions {
 const NAMESRV_DEFAULT = '127.0.0.1:9876'
 
 /** Rule for PEM options. Node.js also accepts them as bytes and as arrays. */
-const pem: Rule = {
+const pemRule: Rule = {
   expected: 'a PEM text',
   accepts: (value) =>
     typeof value === 'string' ||
     value instanceof Uint8Array ||
-    (Array.isArray(value) && value.every(pem.accepts)),
+    (Array.isArray(value) && value.every(pemRule.accepts)),
   isSecret: true,
 }
 
 const tlsRules: RulesOf<TlsOptions> = {
-  ca: pem,
-  cert: pem,
-  key: pem,
+  ca: pemRule,
+  cert: pemRule,
+  key: pemRule,
   passphrase: secret,
   serverName: text,
-  rejectUnauthorized: yesOrNo,
+  rejectUnauthorized: booleanRule,
 }
 
-const rules: RulesOf<ConnectOptions> = {
+const connectRules: RulesOf<ConnectOptions> = {
   namesrv: textOrTexts,
   log: LOGGER_RULE,
   instanceName: text,
@@ -106,13 +106,14 @@ const rules: RulesOf<ConnectOptions> = {
   },
   instrumentation: {
     expected: 'an array of objects with the methods sending and handling',
-    accepts: (value) => Array.isArray(value) && value.every(objectWith('', 'sending', 'handling').accepts),
+    accepts: (value) =>
+      Array.isArray(value) && value.every(objectWithMethods('', 'sending', 'handling').accepts),
   },
   signal: abortSignal,
   host: { expected: 'a Host', accepts: (value) => isRecord(value) && 'clock' in value && 'net' in value },
 }
 
-const silent: Logger = {
+const silentLogger: Logger = {
   debug: () => undefined,
   info: () => undefined,
   warn: () => undefined,
@@ -127,7 +128,7 @@ export function connectOptionsOf(
   given: ConnectOptions | string = {},
 ): ConnectOptions & Required<Pick<ConnectOptions, 'namesrv'>> {
   const options = typeof given === 'string' ? { namesrv: given } : given
-  checkOptions(options, rules)
+  checkOptions(options, connectRules)
   return { ...options, namesrv: options.namesrv ?? NAMESRV_DEFAULT }
 }
 
@@ -153,7 +154,7 @@ export async function connectAs(
   try {
     const credentials = credentialsOf(checked)
     const namesrv = namesrvAddresses(checked.namesrv)
-    const plain = checked.host ?? realHost(checked.log ?? silent)
+    const plain = checked.host ?? realHost(checked.log ?? silentLogger)
     const host = checked.tls
       ? { ...plain, net: plain.net.secured({ client: clientTlsOf(checked.tls) }) }
       : plain

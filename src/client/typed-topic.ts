@@ -1,5 +1,5 @@
 import { messageOf } from '../base/errors.ts'
-import { callback, check, invalidValueError, isRecord, objectWith, type Rule, text } from './checks.ts'
+import { callback, check, invalidValueError, isRecord, objectWithMethods, type Rule, text } from './checks.ts'
 import { ClientError } from './client-error.ts'
 import type { Handler } from './consumer/handler-runner.ts'
 import type { HandlerContext } from './message/handler-context.ts'
@@ -28,7 +28,7 @@ type SchemaResult<Value> =
   | { readonly value: Value; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string }[] }
 
-const codecRule = objectWith('an object with the functions encode and decode', 'encode', 'decode')
+const codecRule = objectWithMethods('an object with the functions encode and decode', 'encode', 'decode')
 
 /** Rule for a schema. In some libraries, schemas are functions. */
 const schemaRule: Rule = {
@@ -36,7 +36,7 @@ const schemaRule: Rule = {
   accepts: (value) =>
     (isRecord(value) || typeof value === 'function') &&
     '~standard' in value &&
-    objectWith('', 'validate').accepts(value['~standard']),
+    objectWithMethods('', 'validate').accepts(value['~standard']),
 }
 
 /** JSON bodies. If a schema is given, received values are validated. */
@@ -46,7 +46,7 @@ export function json<Value>(schema?: StandardSchema<Value>): Codec<Value> {
     encode: (value) => JSON.stringify(value),
     decode: (message) => {
       const value: unknown = JSON.parse(message.text)
-      return schema ? checked(schema, value) : (value as Value)
+      return schema ? validatedValue(schema, value) : (value as Value)
     },
   }
 }
@@ -121,7 +121,7 @@ function isCodecMissing(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'notSupported'
 }
 
-async function checked<Value>(schema: StandardSchema<Value>, value: unknown): Promise<Value> {
+async function validatedValue<Value>(schema: StandardSchema<Value>, value: unknown): Promise<Value> {
   const result = await schema['~standard'].validate(value)
   if (result.issues === undefined) return result.value
   throw new Error(result.issues.map(({ message }) => message).join('; '))

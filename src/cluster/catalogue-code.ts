@@ -1,4 +1,4 @@
-// The code that only processes in a catalogue load. It is a separate bundle.
+// This bundle has the code that a process loads only if it belongs to a catalogue.
 
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { DISPUTES } from '../protocol/catalogue/disputes.ts'
@@ -19,7 +19,7 @@ import { moveMembers, moverHandlers } from './operations/moves/mover-service.ts'
 import { OperationService } from './operations/operation-service.ts'
 import { relayClients } from './relay/relay-clients.ts'
 import { shareTopics } from './topics/share-topics.ts'
-import { recordSeeds, resealUsers } from './users/user-upkeep.ts'
+import { recordConfiguredUsers, reencryptUsers } from './users/user-upkeep.ts'
 
 export { UserWatchers } from './users/user-watchers.ts'
 
@@ -35,10 +35,10 @@ const whileLeading: CatalogueExtensions['whileLeading'] = [
   syncGroupEntry,
   storeClusterIdAtNameServers,
   moveMembers,
-  recordSeeds,
+  recordConfiguredUsers,
 ]
 
-const whileKeeping: CatalogueExtensions['whileKeeping'] = [operations.drive, resealUsers]
+const whileKeeping: CatalogueExtensions['whileKeeping'] = [operations.drive, reencryptUsers]
 
 const handlers: CatalogueExtensions['handlers'] = [
   adoptionHandlers,

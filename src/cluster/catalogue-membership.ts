@@ -24,7 +24,7 @@ const SEARCH_AGAIN_MS = 2500
 /** After this time, startup completes even if the broker still waits for the catalogue. */
 const START_MS_MAX = 2000
 
-/** Connects one opened broker with the catalogue. A broker outside a catalogue loads no further code. */
+/** Connects one opened broker with the catalogue. It loads the catalogue's code only if the broker is in one. */
 export class CatalogueMembership implements Membership {
   readonly broker: Broker
   readonly cluster: Cluster

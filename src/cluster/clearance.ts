@@ -22,12 +22,12 @@ export class ServingClearance {
   }
 
   refuseClients(reason: string): void {
-    this.#set(`${WAITS_FOR_CATALOGUE}: ${reason}`)
+    this.#setProblem(`${WAITS_FOR_CATALOGUE}: ${reason}`)
   }
 
   allowClients(): void {
     this.requiredRevision = 0
-    this.#set(undefined)
+    this.#setProblem(undefined)
   }
 
   /**
@@ -39,7 +39,7 @@ export class ServingClearance {
     return () => this.#watchers.delete(watcher)
   }
 
-  #set(problem: string | undefined): void {
+  #setProblem(problem: string | undefined): void {
     const { isCleared } = this
     this.#problem = problem
     if (isCleared !== this.isCleared) for (const watcher of [...this.#watchers]) watcher()

@@ -11,7 +11,7 @@ export interface RemoteLeader {
   /** Monotonic time at which the leader began to serve. */
   readonly sinceMs: number
   readonly ports: ReportedPorts
-  /** Whether the leader drains the connections that a stopping member proxies. */
+  /** Whether the leader gracefully closes the client connections that a stopping member proxies to it. */
   readonly drainsProxied?: boolean
   /**
    * Opens a connection on which the leader serves a proxied client.
@@ -33,7 +33,7 @@ export type Leader = 'self' | RemoteLeader | undefined
  * process. The main port is the one that NameServers, tools and other brokers also use.
  */
 export interface ClientPorts {
-  /** Reserves the main port and returns its number, which a store needs before it opens. Always returns the same. */
+  /** Reserves the main port and returns its number, which a store needs before it opens. It never changes. */
   reserve(): Promise<number>
   /**
    * Attaches a broker that has opened its store to the main port's gateway. Outside a Raft group, also to the gateways
@@ -58,7 +58,7 @@ export interface ClientPorts {
   readonly isDrained: boolean
   /** Called before a broker closes without responding, as in a crash. New connections wait. */
   abort(): void
-  /** Like `abort`, but the main port loses all its connections and keeps its broker. */
+  /** Closes all connections of the main port without responding, as `abort` does, but keeps the broker attached. */
   disconnect(): void
   /** Drains, closes the main port and all proxied connections, and resolves when all calls have their responses. */
   stop(): Promise<void>
@@ -77,7 +77,7 @@ export interface ClientPorts {
   readonly relayedCount: number
   /** Accepts a connection on which another member relays a client. */
   acceptRelayed(connection: Connection, protocol: string | undefined): void
-  /** The ports that this member reports to the others. Empty before the first `opened`. */
+  /** The client ports that this member reports to the other members. Empty until its store has first opened. */
   readonly report: ReportedPorts
   /** Called at each tick of the Raft group. */
   tick(): void

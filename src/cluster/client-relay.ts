@@ -14,9 +14,9 @@ export interface GroupLink {
 
 /** Relays client connections between the leaders of a catalogue's broker groups (docs/decisions/0058). */
 export interface ClientRelay {
-  /** @throws MqError busy, which names the group */
+  /** Opens a relayed client connection to a group's leader. @throws MqError busy, which names the group */
   connect(group: string, client: RelayedClient): Promise<GroupLink>
-  /** Redeems a ticket, turning another group's connection into its client's. Undefined for an unknown ticket. */
+  /** Turns another group's connection into that of the client named by a one-time ticket. Undefined if unknown. */
   redeem(
     ticket: string,
     connection: Connection,

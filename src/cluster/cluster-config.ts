@@ -51,9 +51,9 @@ export interface ClusterConfig {
   changeRole(role: Role): void
   /** All settings that were changed at run time. A Raft group replicates them. */
   readonly stored: object
-  /** Replaces `stored` with the Raft leader's settings. */
+  /** Replaces the settings that were changed at run time with those of the Raft leader. */
   replaceStored(stored: object): void
-  /** Called when `stored` has changed. */
+  /** Called when the settings that were changed at run time (`stored`) have changed. */
   onStored: () => void
   /** Called before a requested settings change. Throw to refuse the change. */
   onRequest: (values: Partial<ClusterSettings>) => void

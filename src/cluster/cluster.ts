@@ -56,9 +56,9 @@ interface ClusterParts {
   readonly signer?: RequestSigner | undefined
   /** Addresses at which this broker reaches others. Default: those that clients get. */
   readonly direct?: DirectAddresses
-  /** Default: the broker registers with no NameServer. */
+  /** Settings for registering with the NameServers. Default: the broker does not register. */
   readonly registration?: RegistrationSettings
-  /** Default: the broker is in no Raft group. */
+  /** This broker's Raft group. Default: it is in none. */
   readonly membership?: RaftMembership
   /** Whether the catalogue allows the broker to serve clients. Default: it does. */
   readonly clearance?: ServingClearance
@@ -71,9 +71,9 @@ export class Cluster {
   readonly calls: PeerCalls
   readonly registration: Registration
   readonly namesrvAddrs: readonly string[]
-  /** Sends RocketMQ's requests. The gateways of other protocols use `calls`. */
+  /** Sends RocketMQ's requests to other servers. The gateways of other protocols use `calls` instead. */
   readonly client: RemotingClient
-  /** `host:port` of the slaves that were running when this master started. They connect after its first clients. */
+  /** `host:port` of the slaves that ran when this master started. They connect only after its first clients. */
   readonly slavesAtStart: readonly string[]
   /** Changes between master and slave. Set before the gateways are created; undefined in a Raft group. */
   roleChanges: RoleChanges | undefined
@@ -111,7 +111,7 @@ export class Cluster {
       ...{ clock, net, log, turn, dispatcher, signer, direct },
       onClosed: (address) => this.registration.connectionClosed(address),
       silentKeptMs: SILENT_KEPT_MS,
-      // Check the registration, because a late one on the old connection may be the last that the NameServer got.
+      // Recheck the registration: a late request on the closed connection may have overwritten the newer one.
       onSilentClosed: (address) => this.registration.checkSoon(address),
     })
     this.registration = new Registration(broker, this.client, registration, clearance)

@@ -18,7 +18,7 @@ import { registeredMembers } from './registration/registered-members.ts'
 const REQUEST_TIMEOUT_MS = 3000
 const MASTER_ID = 0
 
-/** Changes of policies by user name. A function may throw, and must be idempotent. */
+/** The function that edits each user's ACL policies, by user name. It may throw, and must be idempotent. */
 export type PolicyEdits = ReadonlyMap<string, (before: Policies) => Policies>
 
 interface OwnBroker {
@@ -27,12 +27,12 @@ interface OwnBroker {
   readonly host: Pick<Broker['host'], 'log'>
 }
 
-interface Peers extends Pick<Cluster, 'memberChanges' | 'namesrvAddrs' | 'nodes'> {
+interface ClusterAccess extends Pick<Cluster, 'memberChanges' | 'namesrvAddrs' | 'nodes'> {
   readonly client: Pick<RemotingClient, 'invoke'>
 }
 
 interface UserServers {
-  /** The servers that have their own users: names by address. */
+  /** The servers that keep their own user list: their names, by address. */
   readonly servers: ReadonlyMap<string, string>
   /** One address for each broker name of other clusters, if a NameServer has its own users. */
   readonly foreign: readonly string[]
@@ -45,10 +45,10 @@ interface UserServers {
  */
 export class OtherServers {
   readonly #broker: OwnBroker
-  readonly #cluster: Peers
+  readonly #cluster: ClusterAccess
   #lastChange: Promise<unknown> = Promise.resolve()
 
-  constructor(broker: OwnBroker, cluster: Peers) {
+  constructor(broker: OwnBroker, cluster: ClusterAccess) {
     this.#broker = broker
     this.#cluster = cluster
   }
@@ -87,7 +87,7 @@ export class OtherServers {
         ...this.#cluster.nodes().flatMap(({ address, isSelf }) => (isSelf ? [] : address)),
       ]
       return tryEach(new Map(slaves.map((address) => [address, 'the slave'])), async (address) => {
-        const before = (await this.#settings(address, RequestCode.GET_BROKER_CONFIG)).get(name) ?? ''
+        const before = (await this.#fetchSettings(address, RequestCode.GET_BROKER_CONFIG)).get(name) ?? ''
         const body = Buffer.from(javaPropertiesText([[name, edit(before)]]))
         await this.#ask(address, { code: RequestCode.UPDATE_BROKER_CONFIG, body })
       })
@@ -112,7 +112,7 @@ export class OtherServers {
       for (const name of info.clusterAddrTable.get(brokerClusterName) ?? [])
         for (const [id, address] of info.brokerAddrTable.get(name)?.brokerAddrs ?? [])
           brokers.push({ name, address, isMaster: id === MASTER_ID })
-      const settings = await this.#settings(namesrv, RequestCode.GET_NAMESRV_CONFIG)
+      const settings = await this.#fetchSettings(namesrv, RequestCode.GET_NAMESRV_CONFIG)
       if (settings.get(OWN_USERS_SETTING) !== 'true') return
       servers.set(namesrv, 'the NameServer')
       for (const [name, address] of foreignBrokers(info, brokerClusterName)) foreign.set(name, address)
@@ -141,7 +141,7 @@ export class OtherServers {
     const failed = await tryEach(brokers, async (address) => {
       try {
         for (const username of usernames)
-          if (await this.#policies(address, subjectOf(username))) found.add(username)
+          if (await this.#fetchPolicies(address, subjectOf(username))) found.add(username)
       } catch (error) {
         // A broker without authentication has no users.
         if (!(error instanceof PeerRefusal && error.isUnsupported)) throw error
@@ -162,7 +162,7 @@ export class OtherServers {
     edit: (before: Policies) => Policies,
   ): Promise<void> {
     const subject = subjectOf(username)
-    const before: Policies = (await this.#policies(address, subject)) ?? new Map()
+    const before: Policies = (await this.#fetchPolicies(address, subject)) ?? new Map()
     const policies = edit(before)
     // Write only the changed entries, so as not to undo a simultaneous change of the others.
     const changed = changedEntries(before, policies)
@@ -187,7 +187,7 @@ export class OtherServers {
   }
 
   /** Requests a user's policies from a server. Undefined for an unknown user. */
-  async #policies(address: string, subject: string): Promise<Policies | undefined> {
+  async #fetchPolicies(address: string, subject: string): Promise<Policies | undefined> {
     try {
       const body = await this.#ask(address, { code: RequestCode.AUTH_GET_ACL, extFields: { subject } })
       return body.length > 0 ? decodeAcl(body, subject).policies : new Map()
@@ -197,7 +197,7 @@ export class OtherServers {
     }
   }
 
-  async #settings(address: string, code: number): Promise<Map<string, string>> {
+  async #fetchSettings(address: string, code: number): Promise<Map<string, string>> {
     return parseJavaProperties((await this.#ask(address, { code })).toString())
   }
 
@@ -216,7 +216,7 @@ function changedEntries(before: Policies, after: Policies): Policies {
   return new Map(changed.filter(([, entries]) => entries.length > 0))
 }
 
-/** @param servers names by address */
+/** Tries a change at each server, and returns the error texts. @param servers names by address */
 async function tryEach(
   servers: ReadonlyMap<string, string>,
   work: (address: string) => Promise<void>,

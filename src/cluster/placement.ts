@@ -1,4 +1,4 @@
-import { orderedCountsOf, type TopicRouteData } from '../protocol/body/topic-route-data.ts'
+import { parseOrderTopicConf, type TopicRouteData } from '../protocol/body/topic-route-data.ts'
 import { MASTER_ID } from '../protocol/model/master-id.ts'
 import { isWritable } from '../protocol/model/permission.ts'
 import { routedQueues } from '../protocol/model/queue-mapping.ts'
@@ -31,7 +31,7 @@ export class Placement {
     this.groups = route.brokerDatas
     this.queues = route.queueDatas
     this.leaderless = new Map(
-      orderedCountsOf(route).filter(([name]) => !this.#addressesOf(name)?.has(MASTER_ID)),
+      parseOrderTopicConf(route).filter(([name]) => !this.#addressesOf(name)?.has(MASTER_ID)),
     )
     this.#topic = topic
     this.#mappings = route.topicQueueMappingByBroker

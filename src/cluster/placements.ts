@@ -13,10 +13,10 @@ import type { RemotingClient } from '../remoting/remoting-client.ts'
 import { ServerList } from '../remoting/server-list.ts'
 import { Placement } from './placement.ts'
 
-/** How long `of` reuses a result. Same as in RocketMQ's brokers and clients. */
+/** How long a cached topic placement is reused. Same as in RocketMQ's brokers and clients. */
 const TTL_MS = 30_000
 
-/** How long `of` reuses a result that may be wrong. */
+/** How long a cached topic placement is reused if it may be wrong. */
 const OUTDATED_TTL_MS = 1000
 
 /** How long an unused entry is kept, in case no NameServer responds later. */
@@ -33,7 +33,7 @@ export interface PlacedTopic {
 interface Entry extends PlacedTopic {
   placement: Placement | undefined
   usedMs: number
-  /** The last refresh that `of` started. Its promise never rejects. */
+  /** The last background refresh of the topic's placement. Its promise never rejects. */
   refresh: { readonly atMs: number; ttlMs: number; readonly done: Promise<unknown> } | undefined
 }
 
@@ -84,12 +84,12 @@ export class PlacementCache {
   async load(topic: string): Promise<Placement | undefined> {
     const before = this.find(topic)?.placement
     const placement = await this.#load(topic)
-    // The topic may be only partly created, so `of` must not reuse this result for long.
+    // Reload this placement soon, because the topic may be only partly created.
     if (!placement || !before?.hasSameQueues(placement)) this.outdate(topic)
     return placement
   }
 
-  /** Returns the entry of a topic without a request. */
+  /** Returns a topic's cache entry, without asking a NameServer. */
   find(topic: string): PlacedTopic | undefined {
     return this.#entries.get(topic)
   }
@@ -99,7 +99,7 @@ export class PlacementCache {
     return this.#touchEntry(topic)
   }
 
-  /** Makes `of` load a topic again soon, such as after its creation or a failed request to one of its brokers. */
+  /** Expires a topic's cached placement soon, such as after its creation or a failed request to one of its brokers. */
   outdate(topic: string): void {
     const refresh = this.#entries.get(topic)?.refresh
     if (refresh) refresh.ttlMs = OUTDATED_TTL_MS
@@ -120,13 +120,13 @@ export class PlacementCache {
     )
   }
 
-  /** @throws MqError as `load` */
+  /** Requests the names of all topics from a NameServer. @throws MqError as `load` */
   async topicNames(): Promise<readonly string[]> {
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_ALL_TOPIC_LIST_FROM_NAMESERVER })
     return response ? decodeTopicList(bodyOf(response)).topics : []
   }
 
-  /** @throws MqError as `load` */
+  /** Requests all registered brokers from a NameServer. @throws MqError as `load` */
   async brokers(): Promise<BrokerData[]> {
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })
     return response ? [...decodeClusterInfo(bodyOf(response)).brokerAddrTable.values()] : []
@@ -156,7 +156,7 @@ export class PlacementCache {
   }
 }
 
-/** @throws MqError refused */
+/** Returns the body of a successful response. @throws MqError refused for any other */
 function bodyOf({ body, code, remark = '' }: RemotingCommand): Buffer {
   if (code === ResponseCode.SUCCESS) return body
   throw new MqError('refused', `${remark} (code ${code})`)

@@ -17,7 +17,7 @@ import type { ClientPorts } from './client-ports.ts'
 import type { ClusterConfig } from './cluster-config.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
 
-/** What both replication modes get from their process. All of it survives a broker restart within the process. */
+/** What master-slave and Raft replication get from their process. All of it survives a broker restart. */
 export interface ProcessParts {
   readonly host: Host
   readonly groupClock: GroupClock
@@ -73,6 +73,6 @@ export interface BrokerSetup {
 export interface AdvertisedAddress extends Endpoint {
   /** IP address of `host`. Ids of messages contain it, and tools connect to it. */
   readonly ip: string
-  /** The direct address for other servers, if it differs from the one for clients. */
+  /** The broker's internal address for other servers, if it differs from the one for clients. */
   readonly direct?: (Endpoint & { readonly ip: string }) | undefined
 }

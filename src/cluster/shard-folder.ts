@@ -8,7 +8,7 @@ export function isShardFolder(rootDir: string): boolean {
   return /[\\/]shard-\d{1,6}$/.test(rootDir)
 }
 
-/** Returns a warning about shards, to append to the advice to configure a broker as a slave. */
+/** Returns a warning about shards, to append to any advice that says to configure a broker as a slave. */
 export function shardWarningText(rootDir: string): string {
   if (!isShardFolder(rootDir)) return ''
   return ' This makes all shards with these settings slaves: run ternmq broker promote for each that should be the master.'

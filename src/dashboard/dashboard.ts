@@ -34,7 +34,7 @@ export interface CallRunner {
   ): Promise<void>
   /** Warms the runner up, because API calls are about to arrive. */
   prepare(): void
-  /** Closes a caller's cluster clients, which hold the caller's secret. */
+  /** Closes the cached cluster clients of an API caller, because they hold the caller's secret. */
   forget(owner: string): void
 }
 
@@ -73,9 +73,9 @@ export class Dashboard {
     this.#calls = new RunningCalls(clock, isValid)
     this.#sessions = new Sessions({
       ...{ clock, random, log, isValid, idleMs: idleMinutes * 60_000 },
-      isWorking: ({ id }) => this.#calls.isChanging(id),
+      isWorking: ({ id }) => this.#calls.hasRunningChange(id),
       onEnded: ({ id }) => {
-        this.#calls.logOut(id)
+        this.#calls.abortCallsOf(id)
         runner.forget(id)
       },
     })

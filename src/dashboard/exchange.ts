@@ -3,7 +3,7 @@ export type Headers = Readonly<Record<string, string>>
 /** The head of an HTTP request (method, URL, headers), and facts about its connection. */
 export interface WebRequest {
   readonly method: string
-  /** Path and query. */
+  /** The request target: the URL's path and query. */
   readonly url: string
   /**
    * Returns a request header.

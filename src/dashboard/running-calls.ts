@@ -55,11 +55,11 @@ export class RunningCalls {
     this.#timer = undefined
   }
 
-  isChanging(owner: string): boolean {
+  hasRunningChange(owner: string): boolean {
     return this.#callsOf(owner).some(({ isChange }) => isChange)
   }
 
-  logOut(owner: string): void {
+  abortCallsOf(owner: string): void {
     for (const { stop } of this.#callsOf(owner))
       stop.abort(new HttpError('loginRequired', 'The login has ended.'))
   }
@@ -73,7 +73,7 @@ export class RunningCalls {
       this.#timer = undefined
       for (const { caller } of this.#calls)
         if (caller.credentials && !this.#isValid(caller.credentials, caller.address))
-          this.logOut(caller.owner)
+          this.abortCallsOf(caller.owner)
       this.#scheduleLoginCheck()
     })
   }

@@ -11,7 +11,7 @@ import { cutText, type Fields, fieldsOf } from './tool-row.ts'
 /** How many of the rows that a command prints while it runs, such as dead letters, the result includes. */
 const SAMPLE_ROWS = 5
 
-const ABOUT_CHARACTERS_MAX = 400
+const DESCRIPTION_LENGTH_MAX = 400
 
 const PREVIEW_INSTRUCTIONS = `Nothing was changed. Show this preview to the user. To make the change, call again within ${PREVIEW_MINUTES} minutes, with the same arguments and this previewToken.`
 
@@ -28,18 +28,18 @@ export async function runChange(call: ToolCall, previews: Previews): Promise<Fie
   const preview = await run(call, { ...withFixedTimes(tool.offer, given, atMs), preview: true })
   const { confirm, present } = preview.result
   const previewToken = previews.add(change, { atMs, confirm })
-  const about = present && { present: cutText(present.about, ABOUT_CHARACTERS_MAX) }
+  const about = present && { present: cutText(present.about, DESCRIPTION_LENGTH_MAX) }
   return toolResultOf(preview, { isPreview: true, previewToken, next: PREVIEW_INSTRUCTIONS, ...about })
 }
 
-interface Outcome {
+interface ChangeOutcome {
   readonly result: CallResult
   readonly rows: readonly Fields[]
   /** The total number of rows, including those left out of `rows`. */
   readonly total: number
 }
 
-async function run(call: ToolCall, options: Readonly<Record<string, unknown>>): Promise<Outcome> {
+async function run(call: ToolCall, options: Readonly<Record<string, unknown>>): Promise<ChangeOutcome> {
   const sample: Row[] = []
   let printedCount = 0
   const result = await call.run(callOf(call.tool.offer, options), (row) => {
@@ -49,7 +49,7 @@ async function run(call: ToolCall, options: Readonly<Record<string, unknown>>): 
   return { result, rows: [...sample, ...rows].map(fieldsOf), total: printedCount + rows.length }
 }
 
-function toolResultOf({ result, rows, total }: Outcome, fields: Fields): Fields {
+function toolResultOf({ result, rows, total }: ChangeOutcome, fields: Fields): Fields {
   const cut = { total, more: 'Only the first rows are shown. The call applies to all of them.' }
   const head = (rowCount: number): Fields => ({ ...fields, ...(rowCount < total && cut) })
   return boundedResult({ result, rows: total > 0 || result.rows ? rows : undefined, head })

@@ -55,7 +55,7 @@ export class HttpGate {
       ...host,
       isRight: (credentials, address) => this.#users.isRight(credentials, address),
     })
-    // No periodic login check is needed: servers refuse further requests of a user disabled during a call.
+    // Skip the periodic login check: if a user is disabled during a call, the brokers refuse its requests.
     this.#calls = new RunningCalls(host.clock, () => true)
   }
 

@@ -5,7 +5,7 @@ import { keepNewest } from '../base/newest.ts'
 
 export const PREVIEW_MINUTES = 10
 
-/** Beyond this number, the oldest previews lose their tokens. */
+/** The most previews that await confirmation. Beyond it, the oldest tokens become invalid. */
 const PREVIEWS_MAX = 1000
 
 /** A change request: the user, the tool and its arguments. */

@@ -5,24 +5,24 @@ import { boundedResult } from './tool-result.ts'
 import { type Fields, fieldsOf } from './tool-row.ts'
 import { bodyOptions, pageOptions, searchOptions } from './tools.ts'
 
-/** Paging ends at this row, because a command with `max` must also read all rows before the requested page. */
+/** The most rows that paging can reach, because each page also reads all rows before it. */
 const PAGED_ROWS_MAX = 1000
 
-const labelOf = (name: string): string => name
+const optionLabelOf = (name: string): string => name
 
 /** Runs a tool that only reads. */
 export async function runRead(call: ToolCall): Promise<Fields> {
   const { tool, given, own } = call
   if (tool.paging === 'skip') return readPage(call)
-  if (tool.paging === 'own') return readVerbPagedRows(call)
+  if (tool.paging === 'own') return readCommandPagedRows(call)
   if (tool.paging === 'cursor') return readFromCursor(call)
-  const { bodyFrom } = inputOf(bodyOptions, own, labelOf) as { bodyFrom: number }
+  const { bodyFrom } = inputOf(bodyOptions, own, optionLabelOf) as { bodyFrom: number }
   const result = await call.run(callOf(tool.offer, given))
   return boundedResult({ result, rows: result.rows?.map(fieldsOf), bodyFrom })
 }
 
 function pageOptionsOf({ own }: ToolCall): { max: number; skip: number; contains?: string } {
-  return inputOf({ ...pageOptions, ...searchOptions }, own, labelOf) as { max: number; skip: number }
+  return inputOf({ ...pageOptions, ...searchOptions }, own, optionLabelOf) as { max: number; skip: number }
 }
 
 async function readPage(call: ToolCall): Promise<Fields> {
@@ -49,7 +49,7 @@ async function readPage(call: ToolCall): Promise<Fields> {
   return boundedResult({ result, rows: all.slice(skip, skip + max), head })
 }
 
-async function readVerbPagedRows(call: ToolCall): Promise<Fields> {
+async function readCommandPagedRows(call: ToolCall): Promise<Fields> {
   const asked = callOf(call.tool.offer, { ...call.given, max: pageOptionsOf(call).max })
   const { record, ...result } = await call.run(asked)
   const [skip, total] = [Number(asked.input.skip), Number(record?.total)]
@@ -84,7 +84,7 @@ async function readFromCursor(call: ToolCall): Promise<Fields> {
     })
     const shownCount = (shown.rows as readonly Fields[]).length
     if (shownCount === rows.length) return shown
-    // Repeat the call with fewer rows, because the cursor would skip the rows that did not fit.
+    // Retry with only as many rows as fit in the result, or the next page's cursor would skip the rest.
     max = shownCount
   }
 }

@@ -13,7 +13,7 @@ export interface TextLimits {
 /** Lists and objects in a cell are cut after this number of entries. */
 const ENTRIES_MAX = 50
 
-/** The cells with untrusted text from a message's producer or consumer, mapped to their names in `userData`. */
+/** Maps the row fields with untrusted, client-written text to their names in a result's `userData`. */
 const USER_CELLS: Readonly<Record<string, string>> = {
   tag: 'tag',
   keys: 'keys',
@@ -28,7 +28,7 @@ const USER_CELLS: Readonly<Record<string, string>> = {
 /** Cells that tool results omit, because they duplicate other cells. */
 const REPEATED_CELLS = ['keyList', 'properties', 'cursor']
 
-/** The message cells that only a single-message result has. Lists omit them. */
+/** The message fields that appear only when a single message is shown, not in lists. */
 const DETAIL_CELLS = [
   'offsetId',
   'storeHost',
@@ -83,7 +83,7 @@ function displayOf(display: Fields, limits: TextLimits): Fields {
   return { ...row, ...(userData as Fields) }
 }
 
-/** Removes the detail cells from a result of `shownRow`, for use in a list. */
+/** Removes the fields that only a single message shows (`DETAIL_CELLS`) from a row of a list. */
 export function listedRow(row: Fields): Fields {
   if (!('userData' in row)) return row
   return Object.fromEntries(Object.entries(row).filter(([name]) => !DETAIL_CELLS.includes(name)))

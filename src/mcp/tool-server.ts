@@ -71,7 +71,7 @@ export class ToolServer {
   async #call(
     tool: Tool,
     values: Readonly<Record<string, unknown>>,
-    asking: Asking,
+    asking: ToolRequest,
   ): Promise<CallToolResult> {
     let given: ToolCall['given'] = {}
     try {
@@ -83,7 +83,7 @@ export class ToolServer {
         tool,
         user,
         clock: this.#parts.host.clock,
-        run: this.#runner(asking),
+        run: this.#createCommandRunner(asking),
       }
       const result = tool.offer.changes ? await runChange(call, this.#previews) : await runRead(call)
       // Only a failed change is a tool error. A read-only check that finds problems has succeeded.
@@ -98,18 +98,21 @@ export class ToolServer {
     }
   }
 
-  #runner({ caller, request }: Asking): ToolCall['run'] {
+  #createCommandRunner({ caller, request }: ToolRequest): ToolCall['run'] {
     const { dialects, host, modules, reach } = this.#parts
     const signal = AbortSignal.any([request.signal, caller.signal])
     return (call, onRow) => {
       const context = { user: caller.user, clock: host.clock, signal, reach, dialects, modules }
-      const onEvent = onRow && this.#listener(request, onRow)
+      const onEvent = onRow && this.#createEventListener(request, onRow)
       return caller.use(call, (client) => callVerb(call, { ...context, client, onEvent }))
     }
   }
 
   /** Returns an event listener that forwards rows to `onRow`, and reports progress if the client asked for it. */
-  #listener(request: Asking['request'], onRow: (row: Row) => void): (event: CallEvent) => void {
+  #createEventListener(
+    request: ToolRequest['request'],
+    onRow: (row: Row) => void,
+  ): (event: CallEvent) => void {
     const { clock, log } = this.#parts.host
     const progressToken = request._meta?.progressToken
     let last = { done: -1, monoMs: Number.NEGATIVE_INFINITY }
@@ -130,7 +133,7 @@ export class ToolServer {
   }
 }
 
-interface Asking {
+interface ToolRequest {
   readonly caller: Caller
   readonly request: ServerContext['mcpReq']
 }

@@ -56,7 +56,7 @@ function toolOf(offer: ApiVerb, terms: McpToolSpec): Tool {
   const ownOptions = ownOptionsOf(offer, terms)
   const passed = Object.entries(offer.options)
     .filter(([name]) => !PREVIEW_OPTIONS.includes(name))
-    // Require the option `changesWith`, because without it the call would change nothing.
+    // Require the option that turns this command into a change, or the tool call would change nothing.
     .map(([name, option]) => [name, name === offer.changesWith ? { ...option, isRequired: true } : option])
   const options = { ...Object.fromEntries(passed), ...ownOptions }
   return { ...terms, name: offer.words.replace(/[ -]/g, '_'), offer, ownOptions, options }
@@ -66,6 +66,6 @@ function ownOptionsOf(offer: ApiVerb, { isMessage, paging }: McpToolSpec): Optio
   if (offer.changes) return changeOptions
   if (isMessage) return bodyOptions
   if (paging === 'cursor' || paging === 'own') return { max: pageOptions.max }
-  // Offer no search for a command with `max`: it returns only some rows, so a search would miss matches.
+  // Offer no search if the command limits its rows (`max`), because matches beyond the limit would be missed.
   return 'max' in offer.options ? pageOptions : { ...searchOptions, ...pageOptions }
 }

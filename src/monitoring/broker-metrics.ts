@@ -47,7 +47,7 @@ export class Scrape {
     this.replication = broker.replication?.status()
   }
 
-  /** Whether this broker is its group's active master or leader. Its replicas have copies of the same values. */
+  /** Whether this broker is its group's active master or leader, rather than a replica with copies of its values. */
   get isMaster(): boolean {
     const { raft, waitsFor } = this.replication ?? {}
     return !this.broker.role.isSlave && !waitsFor && raft?.leader === raft?.name
@@ -167,7 +167,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     'ternmq_consumer_group_contradiction',
     '1 while the members of a group differ in topics, filter, model, type or start, or share a clientId',
     ['consumer_group', 'kind'],
-    contradictions,
+    contradictionSamples,
   ),
   withDistinctLabels(
     gauge('rocketmq_consumer_lag_messages', 'Messages not yet consumed', LAG_LABELS, (scrape) =>
@@ -492,7 +492,7 @@ function* consumerConnections({ broker: { clients } }: Scrape): Samples {
   }
 }
 
-function* contradictions({ broker: { clients, host } }: Scrape): Samples {
+function* contradictionSamples({ broker: { clients, host } }: Scrape): Samples {
   for (const group of clients.consumerGroups) {
     yield undefined
     for (const { kind } of group.contradictions(host.clock.nowMs()))

@@ -36,7 +36,5 @@ const metrics: readonly Metric<Source>[] = [
   ),
 ]
 
-/**
- * The catalogue's metrics. `distinct` keeps a broker without a catalogue from reporting 0, which would raise alerts.
- */
+/** The catalogue's metrics. They are not summed, or a broker without a catalogue would report 0 and raise alerts. */
 export const catalogueMetrics: readonly Metric<Source>[] = metrics.map(withDistinctLabels)

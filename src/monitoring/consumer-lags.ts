@@ -106,7 +106,7 @@ class LagCalculation {
     await this.#addAge(lag, oldestAt)
   }
 
-  /** Counts a message's age in the lag if the message is only in tiered storage, and returns whether it is. */
+  /** Updates the lag's latency with a message's age if the message is only in tiered storage; returns true if so. */
   #addRemoteAge(lag: Lag, queue: ConsumeQueue, offset: number): boolean {
     const { store } = this.#broker
     const storedMs = store.sealed.remoteMs(queue, offset)

@@ -60,14 +60,17 @@ export function sharedLabelsOf({ broker, labels }: MetricsSource): Sample['label
 /** Generates the Prometheus page in chunks, each when the caller asks for it. */
 export async function* metricsChunks(source: MetricsSource): AsyncGenerator<string> {
   const { broker, labels = {}, rabbitmqVersion, usage } = source
-  const text = textFor(source, sharedLabelsOf(source))
+  const text = createMetricsText(source, sharedLabelsOf(source))
   yield* text.add([...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker) : [])], undefined)
   yield text.takeRest()
   const feature = featuresOf(broker).find((each) => each.rabbitmqMetrics)
   const metrics = rabbitmqVersion && (await feature?.rabbitmqMetrics?.({ usage, version: rabbitmqVersion() }))
   if (!metrics) return
   const own = new Set(metrics.flatMap((metric) => metric.labels))
-  const more = textFor(source, Object.fromEntries(Object.entries(labels).filter(([name]) => !own.has(name))))
+  const more = createMetricsText(
+    source,
+    Object.fromEntries(Object.entries(labels).filter(([name]) => !own.has(name))),
+  )
   yield* more.add(metrics, undefined)
   yield more.takeRest()
 }
@@ -77,11 +80,11 @@ export async function* exporterChunks(source: MetricsSource): AsyncGenerator<str
   const { broker, labels = {}, usage } = source
   if (!broker) return
   const { metricsOfExporter } = await import('./exporter/exporter-code.ts')
-  const text = textFor(source, labels)
+  const text = createMetricsText(source, labels)
   yield* text.add(metricsOfExporter(broker, usage.loop()), undefined)
   yield text.takeRest()
 }
 
-function textFor({ clock }: MetricsSource, labels: Sample['labels']): MetricsText {
+function createMetricsText({ clock }: MetricsSource, labels: Sample['labels']): MetricsText {
   return new MetricsText(new WorkSlices(clock, SERIES_PER_SLICE), labels)
 }

@@ -10,7 +10,7 @@ type Reading = EventLoopStats & {
 
 /** The metrics of a process, with or without a broker. */
 export const processMetrics: readonly Metric<Reading>[] = [
-  // `distinct` skips the summing of samples, which would report 0 if the value is unavailable.
+  // Mark the labels as distinct to skip summing the samples, which would report 0 if the value is unavailable.
   withDistinctLabels(
     gauge('process_resident_memory_bytes', 'Resident memory of the process', [], ({ usage }) => {
       const bytes = usage.residentBytes()

@@ -16,7 +16,7 @@ export const replicationMetrics: readonly Metric<Source>[] = [
     name: 'ternmq_slaves_connected',
     help: 'Slaves that copy the log of this master',
     kind: 'gauge',
-    // With a label, a slave reports no sample. Without one, it would report 0.
+    // Declare a label, so that a slave reports no sample. A metric without labels would report 0 there.
     labels: ['broker_role'],
     samples: ({ replication }) => {
       if (!replication || replication.raft || replication.role === 'SLAVE') return []

@@ -2,14 +2,14 @@ import type { Broker } from '../broker/broker.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 
 /**
- * The lag above which a Raft member is not in sync. It is in bytes, as a member does not know the lag's age, and
- * exceeds the largest message, which may be in transit.
+ * The lag above which a Raft member is out of sync. In bytes, because a member does not know the lag in time. Larger
+ * than the largest message, which may still be in transit.
  */
 const LAG_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Returns why a broker's group could not afford to lose another member. Undefined for an in-sync replica, and for a
- * master or leader that lacks no messages.
+ * Returns why this broker is not in sync with its group. Undefined for an in-sync replica, and for a master or leader
+ * that lacks no messages.
  */
 export function syncProblem(status: ReplicationStatus | undefined): string | undefined {
   if (status?.role !== 'SLAVE') return (!status?.self.isInSync && status?.self.problem) || undefined
@@ -23,10 +23,10 @@ export function syncProblem(status: ReplicationStatus | undefined): string | und
 }
 
 /**
- * Returns why a replica could not serve its queues right after a takeover. A failed load does not count: it may fail on
- * all replicas, which still serve topics.
+ * Returns a reason if this replica is still loading its queues, and so could not serve them after a takeover. A failed
+ * load is not reported: it may fail on all replicas, which still serve topics.
  */
-export function loadProblem(broker: Broker | undefined): string | undefined {
+export function queueLoadingProblem(broker: Broker | undefined): string | undefined {
   if (!broker?.role.isSlave || broker.queues.isLoaded || broker.queues.problem !== undefined) return undefined
   return 'this replica is still loading its queues'
 }

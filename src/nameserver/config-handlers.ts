@@ -8,13 +8,10 @@ import { RequestCode } from '../protocol/frame/request-code.ts'
 import { changeResponse } from '../protocol/model/unused-settings.ts'
 import type { NamesrvConfig } from './namesrv-config.ts'
 
-/** Parts that the settings requests use. */
+/** Dependencies of the handlers that read and change the NameServer's settings. */
 export interface ConfigPort {
   readonly config: NamesrvConfig
-  /**
-   * Whether this client may change settings: clients on the same machine, or with the permission to
-   * do so (rule R24).
-   */
+  /** Whether this client may change settings: it is on the same machine, or has the permission. */
   readonly mayChangeConfig: (peer: Peer) => boolean
   /** Stores changed settings for the next start. */
   readonly keepSettings: (content: object) => void

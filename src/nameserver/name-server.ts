@@ -24,14 +24,11 @@ export interface NameServerOptions {
   readonly host: { readonly clock: Clock; readonly disk: Disk; readonly log: Logger }
   /** Path of the file that RocketMQ calls kvConfig.json. Its folder is created with the first change. */
   readonly kvConfigPath: string
-  /**
-   * Whether this client may change settings: clients on the same machine, or with the permission to
-   * do so (rule R24).
-   */
+  /** Whether this client may change settings: it is on the same machine, or has the permission. */
   readonly mayChangeConfig: (peer: Peer) => boolean
   /** Whether brokers start together with this NameServer. If so, `needWaitForService` has no effect. */
   readonly hasOwnBrokers?: boolean
-  /** Clients that connect to this port get the direct addresses of brokers. Default: there is none. */
+  /** Port at which clients get the brokers' internal network addresses, not the advertised ones. Default: none. */
   readonly directPort?: number
   /** Settings that differ from RocketMQ's defaults. */
   readonly settings?: Partial<NamesrvSettings>

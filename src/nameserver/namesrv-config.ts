@@ -17,9 +17,8 @@ interface Setting<Value> {
 }
 
 /**
- * Settings that clients with permission may change (UPDATE_NAMESRV_CONFIG), with RocketMQ's names
- * and defaults. No other setting can be changed this way (rule R24), in particular none with a
- * path, class or command.
+ * Settings that clients with permission may change (UPDATE_NAMESRV_CONFIG), with RocketMQ's names and defaults. For
+ * security, no other setting can be changed this way, in particular none with a path, class or command.
  */
 export const namesrvSettings = {
   orderMessageEnable: booleanSetting(false, 'includes the order configuration of a topic in its route'),
@@ -71,8 +70,8 @@ const TEXT_BYTES_MAX = 65_536
 export class NamesrvConfig {
   readonly #readOnlyValues: Readonly<Record<string, string>>
   readonly #values: { -readonly [Name in keyof NamesrvSettings]: NamesrvSettings[Name] }
-  #changed: Readonly<Record<string, string>> = {}
-  #unused: UnusedSettings = new Map()
+  #changedSettings: Readonly<Record<string, string>> = {}
+  #unusedSettings: UnusedSettings = new Map()
 
   /**
    * @param given settings that differ from the defaults
@@ -99,8 +98,8 @@ export class NamesrvConfig {
     const known = Object.entries(content).filter(([name]) => isNamesrvSetting(name))
     const changed = Object.fromEntries(known.map(([name, text]) => [name, String(text)]))
     Object.assign(this.#values, namesrvValuesOf(changed))
-    this.#changed = changed
-    this.#unused = unusedIn(content)
+    this.#changedSettings = changed
+    this.#unusedSettings = unusedIn(content)
   }
 
   /**
@@ -131,17 +130,20 @@ export class NamesrvConfig {
       else unknown.set(name, text)
     }
     const values = namesrvValuesOf(applied)
-    const [changed, unused] = [{ ...this.#changed, ...applied }, withUnused(this.#unused, unknown)]
+    const [changed, unused] = [
+      { ...this.#changedSettings, ...applied },
+      withUnused(this.#unusedSettings, unknown),
+    ]
     keep(storedSettings(changed, unused))
     Object.assign(this.#values, values)
-    this.#changed = changed
-    this.#unused = unused
+    this.#changedSettings = changed
+    this.#unusedSettings = unused
     return { applied, unusedNames: [...unknown.keys()] }
   }
 
   /** Returns all settings as a properties text, sorted by name, for GET_NAMESRV_CONFIG. */
   text(): string {
-    const unused = shownUnused([...this.#unused].filter(([name]) => !isNamesrvSetting(name)))
+    const unused = shownUnused([...this.#unusedSettings].filter(([name]) => !isNamesrvSetting(name)))
     const texts = new Map<string, string>(Object.entries({ ...unused, ...this.#readOnlyValues }))
     for (const [name, value] of Object.entries(this.#values)) texts.set(name, String(value))
     return javaPropertiesText([...texts].sort(([one], [other]) => (one < other ? -1 : 1)))

@@ -15,7 +15,7 @@ import { DEFAULT_CONNECTION } from './tokens.ts'
 /** Metadata key of Nest's own parameter decorators (ROUTE_ARGS_METADATA). */
 const PARAMETERS_KEY = '__routeArguments__'
 
-/** A parameter factory that resolves nothing, so that Nest fills only parameters from `createParamDecorator`. */
+/** A Nest parameter factory that resolves nothing, so that only `createParamDecorator` parameters are filled. */
 const noOwnParameters = { exchangeKeyForValue: (): undefined => undefined }
 
 export interface RocketConnectionParts {

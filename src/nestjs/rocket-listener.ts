@@ -18,31 +18,31 @@ export interface ListenerMetadata {
   readonly replies: boolean
 }
 
-const marks = new WeakMap<object, ListenerMetadata[]>()
+const metadataByMethod = new WeakMap<object, ListenerMetadata[]>()
 
 /**
  * Calls a method of a provider for each message of the topics. If it throws, the message is
  * retried; `Reject` moves it to the dead-letter queue.
  */
 export function RocketListener(options: RocketListenerOptions): MethodDecorator {
-  return mark({ options, replies: false })
+  return listenerDecorator({ options, replies: false })
 }
 
 /** As `RocketListener`. If the message was sent with `request`, the return value is sent as the reply. */
 export function RocketReply(options: RocketListenerOptions): MethodDecorator {
-  return mark({ options, replies: true })
+  return listenerDecorator({ options, replies: true })
 }
 
 /** Returns the metadata of a method's listener decorators. */
 export function listenerMetadataOf(method: object): readonly ListenerMetadata[] {
-  return marks.get(method) ?? []
+  return metadataByMethod.get(method) ?? []
 }
 
-function mark(one: ListenerMetadata): MethodDecorator {
+function listenerDecorator(one: ListenerMetadata): MethodDecorator {
   return (_target, _name, descriptor) => {
     const method: unknown = descriptor.value
     if (typeof method !== 'function')
       throw new TypeError('@RocketListener and @RocketReply can only decorate methods')
-    marks.set(method, [...listenerMetadataOf(method), one])
+    metadataByMethod.set(method, [...listenerMetadataOf(method), one])
   }
 }

@@ -73,7 +73,7 @@ export class RocketServer extends Server implements CustomTransportStrategy {
     } catch (error) {
       throw new Reject(`message ${message.messageId}: ${messageOf(error)}`, { cause: error })
     }
-    const result = (): Promise<unknown> => lastOf(handler(data, rocketContext))
+    const result = (): Promise<unknown> => lastValueOf(handler(data, rocketContext))
     if (isRequest(message)) await this.#answer(message, result)
     else await result()
   }
@@ -90,7 +90,7 @@ export class RocketServer extends Server implements CustomTransportStrategy {
   }
 }
 
-async function lastOf(result: unknown): Promise<unknown> {
+async function lastValueOf(result: unknown): Promise<unknown> {
   const value = await result
   return lastValueFrom(isObservable(value) ? value : of(value), { defaultValue: undefined })
 }

@@ -25,18 +25,18 @@ export interface TransactionListenerOptions {
   readonly connection?: string
 }
 
-const marks = new WeakMap<object, TransactionListenerOptions>()
+const optionsByClass = new WeakMap<object, TransactionListenerOptions>()
 
 /** Lets a provider run and check the transactions of a group. */
 export function TransactionListener(options: TransactionListenerOptions): ClassDecorator {
   return (target) => {
-    marks.set(target, options)
+    optionsByClass.set(target, options)
   }
 }
 
 /** Returns the options of a class's `@TransactionListener` decorator, if it has one. */
 export function transactionListenerOptionsOf(target: object): TransactionListenerOptions | undefined {
-  return marks.get(target)
+  return optionsByClass.get(target)
 }
 
 /** Sends transactional messages. The listener of their group runs and checks the local transactions. */

@@ -1,9 +1,9 @@
 import { setNewest } from '../base/newest.ts'
 import { endpointOf, isLoopback } from '../base/written/address.ts'
 import {
+  CONNECTION_ENDS_FIELD,
+  connectionEndsText,
   decodeListing,
-  ENDS_FIELD,
-  endsText,
   FROM_BROKER_FIELD,
   LISTING_FIELD,
   type ListedBroker,
@@ -13,7 +13,7 @@ import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RemotingConnection } from './remoting-connection.ts'
 
-const BROKERS_MAX = 10_000
+const CACHED_BROKERS_MAX = 10_000
 
 /** Requests whose responses have addresses of brokers. */
 const LISTING_CODES: ReadonlySet<number> = new Set([
@@ -24,7 +24,7 @@ const LISTING_CODES: ReadonlySet<number> = new Set([
 
 /** The broker in whose process a client runs. */
 export interface LocalBroker {
-  /** The broker's own direct address. Undefined if it reaches itself at the address that clients get. */
+  /** The address at which the broker reaches itself without a port mapping. Undefined if clients use it too. */
   readonly own?: ListedBroker | undefined
 }
 
@@ -34,12 +34,12 @@ export interface LocalBroker {
  */
 export class DirectAddresses {
   readonly #localBroker: LocalBroker | undefined
-  /** Brokers by client address, oldest first. Stopped ones stay: from here, their address may reach another broker. */
+  /** Brokers by advertised address, oldest first. Stopped ones stay, as the address may reach another broker here. */
   readonly #byClientAddress = new Map<string, ListedBroker>()
-  /** Whether the NameServers send direct addresses. False after a response without them, as from RocketMQ. */
-  #getsListing = true
+  /** Whether the NameServers report brokers' internal addresses. False after a response without, as from RocketMQ. */
+  #namesrvListsBrokers = true
 
-  /** @param home undefined for a tool */
+  /** @param home the broker in whose process this client runs; undefined for a tool */
   constructor(home?: LocalBroker) {
     this.#localBroker = home
   }
@@ -50,15 +50,15 @@ export class DirectAddresses {
     return own?.address === address ? { ...listed, ...own } : listed
   }
 
-  /** Whether to look an address up at the NameServers. Users can name one that was in no route so far. */
+  /** Whether the NameServers must be asked about this broker address, as for one that a user has typed. */
   isUnknown(address: string): boolean {
-    return this.#getsListing && this.listed(address) === undefined
+    return this.#namesrvListsBrokers && this.listed(address) === undefined
   }
 
-  /** Returns the addresses at which to try a broker, in order: the direct one, then the one for clients. */
+  /** Returns the addresses at which to try a broker, in order: its internal one, then the advertised one. */
   addressesToTry(address: string): readonly [string, string?] {
     const direct = this.listed(address)?.direct ?? address
-    // Use no fallback if an address is loopback, which reaches a different broker in each container.
+    // Skip the fallback if an address is loopback, because that reaches a different broker in each container.
     const isOnly = direct === address || [address, direct].some((each) => isLoopback(endpointOf(each).host))
     return isOnly ? [direct] : [direct, address]
   }
@@ -68,7 +68,7 @@ export class DirectAddresses {
   }
 
   /**
-   * Sends a request, and records the direct addresses in its response.
+   * Sends a request, and records the brokers' internal addresses in its response.
    * @throws MqError connectionLost, timeout, badBody
    */
   async invoke(
@@ -79,20 +79,20 @@ export class DirectAddresses {
     const { local, remote } = connection
     const extFields = {
       ...command.extFields,
-      [ENDS_FIELD]: endsText(`${local.host}:${local.port}`, remote),
+      [CONNECTION_ENDS_FIELD]: connectionEndsText(`${local.host}:${local.port}`, remote),
       ...(this.#localBroker && { [FROM_BROKER_FIELD]: 'true' }),
     }
     const response = await connection.invoke({ ...command, extFields }, timeoutMs)
     const listing = response.extFields[LISTING_FIELD]
-    if (response.code === ResponseCode.SUCCESS) this.#getsListing = listing !== undefined
+    if (response.code === ResponseCode.SUCCESS) this.#namesrvListsBrokers = listing !== undefined
     if (listing !== undefined) for (const broker of decodeListing(listing)) this.#recordBroker(broker)
     return response
   }
 
   #recordBroker(broker: ListedBroker): void {
-    // Keep the known direct address of the same process: a more distant NameServer may not report it.
+    // Keep the known internal address of the same broker process: a more distant NameServer may not report it.
     const before = this.#byClientAddress.get(broker.address)
     const direct = broker.direct ?? (before?.startId === broker.startId ? before?.direct : undefined)
-    setNewest(this.#byClientAddress, broker.address, { ...broker, direct }, BROKERS_MAX)
+    setNewest(this.#byClientAddress, broker.address, { ...broker, direct }, CACHED_BROKERS_MAX)
   }
 }

@@ -24,7 +24,7 @@ interface PendingRequest {
 /** Minimum interval between checks of the deadlines. */
 const SWEEP_INTERVAL_MS = 50
 
-/** Minimum time without any response before a connection counts as silent. Several short timeouts can add up. */
+/** A connection counts as unresponsive only after this long without a response. Several short timeouts can add up. */
 const SILENT_MS_MIN = 2000
 
 /** Requests of one connection that wait for a response, by opaque number. */

@@ -29,9 +29,9 @@ export interface RemotingClientOptions {
   readonly language?: number | undefined
   /** Signs all requests. Default: none. */
   readonly signer?: RequestSigner | undefined
-  /** Direct addresses of brokers, set in brokers and tools. Default: addresses are used as given. */
+  /** Brokers' internal addresses, which bypass port mappings. Default: addresses are used as given. */
   readonly direct?: DirectAddresses | undefined
-  /** Looks up an address that `direct` does not know, before connecting to it. Must not reject. */
+  /** Called before connecting, to look up a broker's internal address if `direct` lacks it. Must not reject. */
   readonly lookUp?: ((address: string) => Promise<void> | undefined) | undefined
   /** Sends the first requests of each connection. If it rejects, the connection is closed unused. */
   readonly greet?: ((connection: RemotingConnection, address: string) => Promise<void>) | undefined
@@ -114,7 +114,7 @@ export class RemotingClient {
   }
 
   /**
-   * Sends a request over a new connection to exactly this address, even if the broker has a direct address.
+   * Sends a request over a new connection to exactly this address, even if the broker has an internal one.
    * @throws MqError connectionLost, timeout
    */
   async invokeAtExactAddress(
@@ -138,7 +138,7 @@ export class RemotingClient {
   }
 
   /**
-   * Opens a connection and switches it to another protocol with a one-way request. The caller starts it.
+   * Opens a connection and switches it to another protocol with a one-way request. The caller must call its `start`.
    * @throws MqError connectionLost, timeout
    */
   async openStream(address: string, code: number, fields: Record<string, string>): Promise<Connection> {

@@ -78,7 +78,7 @@ export class RemotingConnection extends PeerConnection {
   version = 0
   /** State that a gateway keeps for this peer. */
   attachment: object | undefined
-  /** Where the peer's requests come from, if the peer is a tool that has reported that. */
+  /** The address of the user for whom the peer acts, if the peer is a tool that has reported one. */
   origin: StatedOrigin | undefined
   readonly #parts: RemotingParts
   readonly #reader: FrameReader
@@ -118,7 +118,7 @@ export class RemotingConnection extends PeerConnection {
 
   /** Whether a large body must wait for the peer to read, because sending it now could close the connection. */
   lacksRoomFor(bytes: number): boolean {
-    // Never wait without a memory budget (`room`), because nothing would limit the waiting bodies.
+    // Never wait without a memory budget (`room`), because the waiting bodies could then use unlimited memory.
     if (bytes <= SMALL_ITEM_BYTES || !this.room || this.isClosed) return false
     const { unreadBytesMax } = this.#parts.limits
     return this.unsentBytes > Math.max(unreadBytesMax, 2 * unreadBytesMax - bytes)
@@ -232,8 +232,8 @@ export class RemotingConnection extends PeerConnection {
   }
 
   /**
-   * Records the origin that a tool reports. This bypasses the dispatcher: after a refusal or delay, later requests
-   * would count for the tool's own address. No signature is needed, because an unproven origin gives no rights.
+   * Records the user address that a tool acts for. It bypasses the dispatcher, whose refusal or delay would attribute
+   * later requests to the tool's own address. No signature is needed: an unproven address gives no rights.
    */
   #recordOrigin(header: HeaderScan): void {
     this.origin = statedOriginOf(header)

@@ -31,7 +31,7 @@ export type BodyCheck = (body: Buffer) => Steps
 /** Called before the handler of each request, to check permissions. */
 export interface Guard {
   /**
-   * @returns the remaining checks, if they depend on a large body. They must pass too
+   * Checks a request's permissions. Returns further checks that must pass, if they depend on a large body.
    * @throws MqError when the request is not allowed
    */
   check(
@@ -117,7 +117,7 @@ export class RequestDispatcher implements RequestSink {
     }
   }
 
-  /** Like `add`, for handlers of frequent requests that read the raw bytes. */
+  /** Registers handlers for frequent requests, which read the raw bytes. */
   addFast(family: Readonly<Record<number, FastHandler>>): void {
     for (const [code, handler] of Object.entries(family)) {
       this.checkCodeIsFree(Number(code))
@@ -167,7 +167,7 @@ export class RequestDispatcher implements RequestSink {
     this.refuse(connection, header.code, header, error)
   }
 
-  /** Dispatches a request again once its data is loaded from the bucket, as its client could do after `busy`. */
+  /** Retries a request after its data is loaded from the bucket, instead of making the client retry after `busy`. */
   async #redispatchWhenLoaded(
     connection: RemotingConnection,
     header: HeaderScan,

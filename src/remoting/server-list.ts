@@ -41,7 +41,7 @@ export class ServerList {
     return this.addresses[this.#currentIndex] ?? ''
   }
 
-  /** Makes the server after the one that has responded last the first one to ask. */
+  /** Makes the next request start with the server that follows the last responding one. */
   skip(): void {
     this.#currentIndex = (this.#lastResponderIndex + 1) % this.addresses.length
   }

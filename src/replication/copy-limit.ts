@@ -8,22 +8,22 @@ export class CopyLimit {
   readonly #clock: Clock
   readonly #bytesPerSecond: () => number
   #excessBytes = 0
-  #atMs: number
+  #updatedMs: number
 
   /** @param bytesPerSecond returns the present limit; 0 for none */
   constructor(clock: Clock, bytesPerSecond: () => number) {
     this.#clock = clock
     this.#bytesPerSecond = bytesPerSecond
-    this.#atMs = clock.monoMs()
+    this.#updatedMs = clock.monoMs()
   }
 
   /** Whether the next request must wait. */
   isExceeded(): boolean {
     const [bytesPerMs, nowMs] = [this.#bytesPerSecond() / 1000, this.#clock.monoMs()]
     const lowest = Math.min(this.#excessBytes, -BURST_MS * bytesPerMs)
-    const left = this.#excessBytes - (nowMs - this.#atMs) * bytesPerMs
+    const left = this.#excessBytes - (nowMs - this.#updatedMs) * bytesPerMs
     this.#excessBytes = bytesPerMs === 0 ? 0 : Math.max(left, lowest)
-    this.#atMs = nowMs
+    this.#updatedMs = nowMs
     return this.#excessBytes > 0
   }
 

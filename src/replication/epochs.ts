@@ -50,7 +50,7 @@ export class Epochs {
   begin(start: number, id: string): void {
     const present = this.#list.at(-1)
     const before = this.#list.slice(0, -1).filter((epoch) => epoch.start < start)
-    // after a power loss, the log can end before the present epoch
+    // Cap the current epoch's start, because after a power loss the log can end before it.
     if (present) before.push({ ...present, start: Math.min(present.start, start) })
     this.replace([...before, { number: (present?.number ?? 0) + 1, start, id }])
   }
@@ -70,7 +70,7 @@ export class Epochs {
   }
 }
 
-/** The epochs that begin at or before an offset: later ones were announced, but not copied. */
+/** The epochs that begin at or before a log end. Of later ones, a slave has no messages yet. */
 export function epochsUpTo(epochs: readonly Epoch[], end: number): readonly Epoch[] {
   return epochs.filter(({ start }) => start <= end)
 }

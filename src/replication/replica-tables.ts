@@ -11,7 +11,7 @@ export type TableContents = readonly (readonly [name: string, content: Buffer | 
 /** A replicated change: the name of a table that is replaced as a whole, or lines of incremental changes. */
 export type CopiedChange = { readonly table: string } | { readonly lines: string }
 
-/** The broker's tables, which replicas copy in addition to the log. The `server` layer connects them. */
+/** The broker's tables, which replicas copy in addition to the log. The `server` layer implements this interface. */
 export interface ReplicaTables {
   /** Returns a point-in-time copy of all tables, which later changes do not affect. */
   contents(): TableContents
@@ -25,8 +25,8 @@ export interface ReplicaTables {
     onTable: (name: string, content: Buffer) => void,
   ): () => void
   /**
-   * Decodes a master's table. The steps change nothing, so they can be abandoned.
-   * @param logEnd the master's log end before the content was requested. Only for a master that does not report when
+   * Decodes a master's table in steps, which change nothing and so can be abandoned.
+   * @param logEnd the master's log end before the table was requested. Only for a master that does not report when
    * topics were deleted
    * @returns a function that replaces the table at once
    * @throws MqError badBody, also from that function
@@ -39,7 +39,7 @@ export interface ReplicaTables {
   check(change: CopiedChange): void
   /** Applies the master's table changes, one per line. */
   apply(lines: string): void
-  /** Offsets that clients have committed at this slave since `ownCommitsSent`. */
+  /** The consumer offsets committed at this slave that have not been sent to the master yet. */
   ownCommits(): readonly SlaveCommit[]
   ownCommitsSent(commits: readonly SlaveCommit[]): void
   /** Adopts offsets that clients have committed at a slave, unless they are older than the local ones. */

@@ -35,7 +35,7 @@ interface AuthSettings extends SecuritySettings, Omit<UserStoreSettings, 'usersM
 export class Auth {
   /** Looks up the user of a signed request. Undefined if requests need no signature. */
   readonly authority: Authority | undefined
-  /** The users who can log in: `authority` without the brokers' internal credentials. */
+  /** Looks up the users who can log in. Unlike `authority`, it excludes the brokers' internal credentials. */
   readonly users: Authority | undefined
   /** Signs the requests of the broker to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
@@ -51,7 +51,7 @@ export class Auth {
   readonly copies: UserReplication | undefined
   readonly hostAccounts: VhostAccounts
   readonly directory: UserDirectory
-  /** Applies a catalogue's users to this process. Set while the users can come from a catalogue. */
+  /** Applies the catalogue's users to this process. Undefined unless users can come from a catalogue. */
   view: UserView | undefined
   readonly #store: UserStore
   #broker: Broker | undefined
@@ -143,7 +143,7 @@ export class Auth {
 
   #isReplicatedUser(username = ''): boolean {
     if (!this.#broker) return this.view?.controlsUser(username) === true
-    return this.directory.isShared ? this.#broker.role.isSlave : this.copies?.isCopy === true
+    return this.directory.isInCatalogue ? this.#broker.role.isSlave : this.copies?.isCopy === true
   }
 
   /** Closes the user tables after all changes are on disk. */
@@ -186,7 +186,7 @@ function innerCredentials({
   innerClientAuthenticationCredentials: text,
 }: AuthSettings): Credentials | undefined {
   if (text === '') return undefined
-  const fields = fieldsOf('innerClientAuthenticationCredentials', text)
+  const fields = parseJsonSetting('innerClientAuthenticationCredentials', text)
   return {
     accessKey: requiredField('innerClientAuthenticationCredentials', fields, 'accessKey'),
     secretKey: requiredField('innerClientAuthenticationCredentials', fields, 'secretKey'),
@@ -200,7 +200,7 @@ function innerCredentials({
 function addSuperUser(directory: UserDirectory, config: AuthSettings): string | undefined {
   const { initAuthenticationUser } = config
   if (initAuthenticationUser === '') return undefined
-  const fields = fieldsOf('initAuthenticationUser', initAuthenticationUser)
+  const fields = parseJsonSetting('initAuthenticationUser', initAuthenticationUser)
   const username = requiredField('initAuthenticationUser', fields, 'username')
   const password = requiredField('initAuthenticationUser', fields, 'password')
   void directory.seed([username], ({ users }) => {
@@ -213,7 +213,7 @@ function addSuperUser(directory: UserDirectory, config: AuthSettings): string | 
  * Parses a setting that holds JSON credentials.
  * @throws MqError badSetting, without quoting the secret text
  */
-function fieldsOf(setting: string, text: string): JsonFields {
+function parseJsonSetting(setting: string, text: string): JsonFields {
   try {
     return JsonFields.ofBody(Buffer.from(text), setting)
   } catch (error) {

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { certificatesIn, dateProblemOf } from './certificate-dates.ts'
 
-/** If a peer sends more certificates, they are ignored, because each pair may cost a signature check. */
+/** Further certificates from a peer are ignored, because each pair of them may cost a signature check. */
 const PEER_CERTIFICATES_MAX = 16
 
 /** One link of a certificate chain: a certificate, and the id of the certificate authority that signed it. */

@@ -51,7 +51,7 @@ function problemOf(pem: string, nowMs: number): DateProblem | undefined {
   let certificate: X509Certificate
   try {
     certificate = new X509Certificate(pem)
-    // Reading the key throws if its type is unknown.
+    // Access the public key only to validate it: the getter throws for an unknown key type.
     void certificate.publicKey
   } catch (error) {
     return { reason: `is not a certificate: ${messageOf(error)}`, isDamaged: true }

@@ -35,7 +35,7 @@ export interface DerValue {
  * Decodes a sequence of consecutive DER values.
  * @throws RangeError if one is truncated
  */
-export function valuesIn(bytes: Buffer = Buffer.alloc(0)): DerValue[] {
+export function decodeDerValues(bytes: Buffer = Buffer.alloc(0)): DerValue[] {
   const values: DerValue[] = []
   for (let at = 0; at < bytes.length; ) {
     const first = bytes.readUInt8(at + 1)

@@ -22,14 +22,14 @@ export async function warnOfUnreadRocketmqAccounts(
   const aclDir = `${dirname(plainAclFile)}/acl`
   const files: string[] = []
   for (const name of plainAcl ? accountFilesIn(disk, aclDir) : [])
-    if (!(await isCopied(host, `${aclDir}/${name}`, plainAcl?.accounts ?? []))) files.push(name)
+    if (!(await areAccountsCopied(host, `${aclDir}/${name}`, plainAcl?.accounts ?? []))) files.push(name)
   if (files.length > 0)
     log.warn(
       {},
       `the accounts in ${aclDir} (${files.join(', ')}) are not read. Copy them: ternmq acl copy-accounts ${aclDir} ${plainAclFile}`,
     )
   const usersDir = `${storePathRootDir}/config/users`
-  // A single stored user does not show that users were copied: `initAuthenticationUser` creates one.
+  // Warn even if one user is stored, as `initAuthenticationUser` creates one without any users being copied.
   if (
     authenticationEnabled &&
     namesIn(disk, usersDir).length > 0 &&
@@ -48,8 +48,8 @@ export function storedUserCount(disk: Disk, rootDir: string): number {
   return text.match(/"sealedPassword"\s*:/g)?.length ?? 0
 }
 
-/** Whether all accounts of a file are in `known`. False for an invalid file, whose error the copy command reports. */
-async function isCopied(host: Host, path: string, known: readonly PlainAccount[]): Promise<boolean> {
+/** Whether all accounts of an ACL file are in `known`. False for an invalid file, which the copy command reports. */
+async function areAccountsCopied(host: Host, path: string, known: readonly PlainAccount[]): Promise<boolean> {
   try {
     const { accounts } = await PlainAclFile.open(host, path)
     const keys = new Set(known.map(({ accessKey }) => accessKey))

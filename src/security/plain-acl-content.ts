@@ -46,7 +46,7 @@ export class WholeAcl implements AclContent {
   }
 
   changed({ account, edit, index }: AclChange): { content: WholeAcl; bytes: Buffer } {
-    const expected = this.accounts.spliced(index, account)
+    const expected = this.accounts.withAccountAt(index, account)
     const { document } = parseAcl(this.#path, this.#bytes)
     edit(document, index)
     const bytes = Buffer.from(textOf(document))

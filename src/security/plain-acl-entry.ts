@@ -2,10 +2,12 @@ import type { PlainAccount } from '../auth/plain-accounts.ts'
 import { EMPTY_ACCOUNT } from './plain-acl-format.ts'
 
 /** Matches YAML scalars that need no interpretation: ASCII only, no escapes, and spaces only inside quotes. */
-const VALUE = String.raw`(?:(\w[\w|=.*%+/@,;{}-]*)|'([ -&(-~]*)'|"([ !#-[\]-~]*)")`
+const SCALAR_PATTERN = String.raw`(?:(\w[\w|=.*%+/@,;{}-]*)|'([ -&(-~]*)'|"([ !#-[\]-~]*)")`
 const LINE_END_PATTERN = '(?: +#.*| *)$'
-const FIELD = new RegExp(String.raw`^( *(?:- +)?)(\w+):(?: +(?:${VALUE}|(\[\])))?${LINE_END_PATTERN}`)
-const ITEM = new RegExp(`^( *)- +${VALUE}${LINE_END_PATTERN}`)
+const FIELD_LINE = new RegExp(
+  String.raw`^( *(?:- +)?)(\w+):(?: +(?:${SCALAR_PATTERN}|(\[\])))?${LINE_END_PATTERN}`,
+)
+const LIST_ITEM_LINE = new RegExp(`^( *)- +${SCALAR_PATTERN}${LINE_END_PATTERN}`)
 const EMPTY_LINE = /^ *(#.*)?$/
 const YAML_NULL = /^(null|Null|NULL)$/
 
@@ -15,7 +17,7 @@ type Account = { -readonly [Key in keyof PlainAccount]: PlainAccount[Key] }
  * Parses one item of `accounts` in the common format, many times faster than the YAML parser.
  * @returns undefined for any other format, valid or not, which is left to the YAML parser
  */
-export function readUsualAccount(text: string): PlainAccount | undefined {
+export function parseAccountFast(text: string): PlainAccount | undefined {
   const reader = new EntryReader()
   return text.split('\n').every((line) => reader.read(line)) ? reader.account : undefined
 }
@@ -29,9 +31,9 @@ class EntryReader {
   #itemColumn = -1
 
   read(line: string): boolean {
-    const field = FIELD.exec(line)
+    const field = FIELD_LINE.exec(line)
     if (field) return this.#field(field)
-    const item = ITEM.exec(line)
+    const item = LIST_ITEM_LINE.exec(line)
     return item ? this.#item(item) : EMPTY_LINE.test(line)
   }
 

@@ -33,8 +33,8 @@ export class PlainAclFile implements Authority, PlainAclPort {
   readonly #path: string
   readonly #yaml: Yaml
   #loaded: LoadedAclFile
-  #stamp: string
-  /** The latest background reload. Its result is discarded if `#readCount` changes meanwhile. */
+  #fileStamp: string
+  /** The latest background reload of the file. Its result is discarded if another read starts meanwhile. */
   #reading = Promise.resolve()
   #readCount = 0
   #timer: Timer | undefined
@@ -50,7 +50,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
     this.#path = path
     this.#yaml = yaml
     this.version = { counter: 0, stateVersion: 0, timestamp: host.clock.nowMs() }
-    this.#stamp = this.#readStamp()
+    this.#fileStamp = this.#readStamp()
     this.#loaded = runToEnd(this.#read(undefined))
   }
 
@@ -101,8 +101,8 @@ export class PlainAclFile implements Authority, PlainAclPort {
   /** Reloads the file in time slices if it has changed. The previous accounts stay in use until that is done. */
   reload(): Promise<void> {
     const stamp = this.#readStamp()
-    if (stamp !== this.#stamp) this.#reading = this.#readInSlices()
-    this.#stamp = stamp
+    if (stamp !== this.#fileStamp) this.#reading = this.#readInSlices()
+    this.#fileStamp = stamp
     return this.#reading
   }
 
@@ -131,7 +131,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
    */
   #refresh(): void {
     this.#loaded = runToEnd(this.#read(this.#loaded))
-    this.#stamp = this.#readStamp()
+    this.#fileStamp = this.#readStamp()
     this.#readCount++
   }
 
@@ -139,7 +139,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
     const changed = this.#loaded.content.changed(change)
     replaceUserFileSync(this.#host.disk, this.#path, changed.bytes)
     this.#loaded = changed
-    this.#stamp = this.#readStamp()
+    this.#fileStamp = this.#readStamp()
     this.#bumpVersion()
   }
 
@@ -179,7 +179,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
       const stat = this.#host.disk.statSync(this.#path)
       return stat ? `${stat.modifiedMs}:${stat.sizeBytes}` : 'missing'
     } catch (error) {
-      // Use the error as the stamp. The next read of the file throws it.
+      // Use the error text in place of the file's time and size. The next read of the file throws the error.
       return messageOf(error)
     }
   }

@@ -5,11 +5,11 @@ import { STEPS_PER_CLOCK_READ } from '../base/work-slices.ts'
 import { decodeUserText, USER_FILE_BYTES_MAX } from '../base/written/text.ts'
 import { type AclChange, type AclContent, parseAcl, WholeAcl } from './plain-acl-content.ts'
 import { textOf } from './plain-acl-edit.ts'
-import { readUsualAccount } from './plain-acl-entry.ts'
+import { parseAccountFast } from './plain-acl-entry.ts'
 import { readPlainAcl } from './plain-acl-format.ts'
 
-/** Smaller files are always parsed as a whole, in a few milliseconds. */
-const SMALL_BYTES = 4096
+/** ACL files below this size are always parsed as a whole, which takes a few milliseconds. */
+const SMALL_FILE_BYTES = 4096
 
 /** The heap bytes that the YAML parser needs for each byte of a file. */
 const HEAP_PER_BYTE = 100
@@ -43,7 +43,7 @@ export function* readAclContent(
   bytes: Buffer,
   heapBytesMax = Number.POSITIVE_INFINITY,
 ): Generator<number, AclContent> {
-  if (bytes.length <= SMALL_BYTES) return new WholeAcl(path, bytes)
+  if (bytes.length <= SMALL_FILE_BYTES) return new WholeAcl(path, bytes)
   const text = decodeUserText({ path, content: bytes, kind: 'badSetting' })
   yield STEPS_PER_CLOCK_READ
   const pieces = yield* splitByAccount(path, text.endsWith('\n') ? text : `${text}\n`)
@@ -122,12 +122,9 @@ function parseSurroundingText({ head, indent, path, tail }: SplitAclText): boole
   }
 }
 
-/**
- * Adds an account with the fast parser. False if that fails, also for an invalid account, whose error the YAML parser
- * locates.
- */
+/** Adds an account with the fast parser. False for an unusual or invalid one, which the YAML parser then handles. */
 function addWithFastParser(accounts: PlainAccounts, entry: string): boolean {
-  const account = readUsualAccount(entry)
+  const account = parseAccountFast(entry)
   try {
     if (account) accounts.add(account)
     return account !== undefined
@@ -175,7 +172,7 @@ class SplitAcl implements AclContent {
 
   changed(change: AclChange): { content: SplitAcl; bytes: Buffer } {
     const { head, path, tail } = this.#splitText
-    const accounts = this.accounts.spliced(change.index, change.account)
+    const accounts = this.accounts.withAccountAt(change.index, change.account)
     const entries = [...this.#splitText.entries]
     entries.splice(change.index, 1, ...(change.account ? [this.#editedEntryText(change)] : []))
     const bytes = Buffer.from(`${head}${entries.join('')}${tail}`)
@@ -199,7 +196,7 @@ class SplitAcl implements AclContent {
     const lines = textOf(document).slice(LIST_KEY.length).trimEnd().replace(/^ {2}/gm, indent)
     const entry = `${lines}${/\n*$/.exec(before)?.[0] || '\n'}`
     const { accounts } = readPlainAcl(parseAcl(path, Buffer.from(`${LIST_KEY}${entry}`))).accounts
-    const isAlone = readUsualAccount(entry) !== undefined || !NON_LOCAL_YAML.test(entry)
+    const isAlone = parseAccountFast(entry) !== undefined || !NON_LOCAL_YAML.test(entry)
     if (isAlone && isDeepStrictEqual(accounts, [account])) return entry
     throw new MqError('badSetting', `this account cannot be written to ${path} by a request: edit the file`)
   }

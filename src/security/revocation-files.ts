@@ -5,7 +5,7 @@ import type { KeyFiles } from '../base/key-files.ts'
 import { Authorities, type Chain, type ChainLink } from './authorities.ts'
 import { expiryWarningOf } from './certificate-dates.ts'
 import { readPem } from './pem-file.ts'
-import { type RevocationList, readLists, serialOf } from './revocation-list.ts'
+import { type RevocationList, readRevocationLists, serialOf } from './revocation-list.ts'
 import type { SecuritySettings } from './security-settings.ts'
 
 interface Peer extends Chain {
@@ -29,7 +29,7 @@ export class RevocationFiles implements Revocations {
   readonly #openConnections = new Set<Peer>()
   #authorities = new Authorities('')
   #lists: ReadonlyMap<string, RevocationList> = new Map()
-  #stamp: string
+  #filesStamp: string
   /** Why the current files were rejected, so that the previous lists are still in use. */
   #failure: string | undefined
 
@@ -37,13 +37,12 @@ export class RevocationFiles implements Revocations {
   constructor(config: SecuritySettings, parts: Parts) {
     this.#config = config
     this.#parts = parts
-    this.#stamp = this.#readStamp()
+    this.#filesStamp = this.#readStamp()
     this.#read()
   }
 
   /**
-   * Whether the chain that a client sends is needed. Not with tlsServerCrlPath: the trust file then has every accepted
-   * CA.
+   * Whether revocation checks need the client's own chain. With tlsServerCrlPath, the trust file has every CA instead.
    */
   get needsSentChain(): boolean {
     return this.#lists.size > 0 && this.#config.tlsServerCrlPath === ''
@@ -55,7 +54,7 @@ export class RevocationFiles implements Revocations {
     const ends = [...this.#authorities.ids].flatMap(([authority, id]) => {
       const list = this.#lists.get(id)
       if (!list) return []
-      // A certificate authority that is itself revoked needs no valid list.
+      // Skip a certificate authority that is itself revoked, because it needs no valid revocation list.
       if (
         this.#authorities
           .chainOf(authority)
@@ -80,16 +79,14 @@ export class RevocationFiles implements Revocations {
     return () => this.#openConnections.delete(entry)
   }
 
-  /**
-   * Reloads changed files, and closes connections with revoked certificates. An expired list can still add revocations.
-   */
+  /** Reloads changed files, and closes connections with revoked certificates. Expired lists count too. */
   reload(): void {
     const { log } = this.#parts
     const stamp = this.#readStamp()
-    const knownFailure = stamp === this.#stamp ? this.#failure : ''
-    // Retry unchanged files only after a failure, as fixing their permissions does not change the stamp.
+    const knownFailure = stamp === this.#filesStamp ? this.#failure : ''
+    // Reread unchanged files only after a failure, as fixing their permissions changes neither time nor size.
     if (knownFailure === undefined) return
-    this.#stamp = stamp
+    this.#filesStamp = stamp
     try {
       this.#read()
       this.#failure = undefined
@@ -133,7 +130,7 @@ export class RevocationFiles implements Revocations {
     if (path !== '')
       texts.set(`tlsServerCrlPath ${path}`, readPem(this.#parts.files, 'tlsServerCrlPath', path, 'X509 CRL'))
     const authorities = new Authorities(trusted)
-    const lists = readLists(texts, authorities)
+    const lists = readRevocationLists(texts, authorities)
     if (path !== '' && lists.size === 0)
       throw new MqError('badSetting', `tlsServerCrlPath ${path} has no revocation list`)
     // Keep lists that have vanished: a file truncated between two lists looks complete, and a removed CA may still be

@@ -6,7 +6,7 @@
 import { constants, type KeyObject, verify } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { Authorities } from './authorities.ts'
-import { type DerValue, epochMsOf, objectId, Tag, valuesIn } from './der.ts'
+import { type DerValue, decodeDerValues, epochMsOf, objectId, Tag } from './der.ts'
 
 /** The merged certificate revocation lists of one certificate authority. */
 export interface RevocationList {
@@ -27,7 +27,7 @@ const EXTENSIONS_TAG = 0xa0
 const DELTA_CRL_OID = objectId('2.5.29.27')
 /** The extensions that may be critical without harm: issuing distribution point and authority key identifier. */
 const HARMLESS_EXTENSION_OIDS = ['2.5.29.28', '2.5.29.35'].map(objectId)
-const HASHES = ['sha256', 'sha384', 'sha512', 'sha1', 'sha224']
+const SIGNATURE_HASHES = ['sha256', 'sha384', 'sha512', 'sha1', 'sha224']
 
 /** Normalizes a hexadecimal serial number: uppercase, without leading zeros. */
 export function serialOf(digits: string): string {
@@ -40,7 +40,7 @@ export function serialOf(digits: string): string {
  * @returns the lists by the id of their certificate authority
  * @throws MqError badSetting
  */
-export function readLists(
+export function readRevocationLists(
   texts: ReadonlyMap<string, string>,
   { ids }: Authorities,
 ): Map<string, RevocationList> {
@@ -79,7 +79,7 @@ function parseCrlsInPem(file: string, text: string) {
       throw new RangeError('a marker is cut off')
     return [...text.matchAll(CRL_PEM_PATTERN)].flatMap(([, base64 = '', end]) => {
       if (end === undefined) throw new RangeError('a list has no end')
-      return valuesIn(Buffer.from(base64, 'base64')).map((list) => ({ file, ...fieldsOf(list) }))
+      return decodeDerValues(Buffer.from(base64, 'base64')).map((list) => ({ file, ...crlFieldsOf(list) }))
     })
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause
@@ -91,15 +91,17 @@ function parseCrlsInPem(file: string, text: string) {
   }
 }
 
-function fieldsOf(list: DerValue) {
-  const [signed, , signature] = valuesIn(list.content)
-  const [, issuer, ...rest] = valuesIn(signed?.content).filter(({ tag }) => tag !== Tag.INTEGER)
+function crlFieldsOf(list: DerValue) {
+  const [signed, , signature] = decodeDerValues(list.content)
+  const [, issuer, ...rest] = decodeDerValues(signed?.content).filter(({ tag }) => tag !== Tag.INTEGER)
   const [fromMs, untilMs = Number.POSITIVE_INFINITY] = rest.map(epochMsOf)
   if (!signed || !signature || !issuer || !fromMs) throw new RangeError('a field is missing')
-  const entries = valuesIn(rest.find(({ tag }) => tag === Tag.SEQUENCE)?.content)
-  const serials = entries.map(({ content }) => serialOf(valuesIn(content)[0]?.content.toString('hex') ?? ''))
+  const entries = decodeDerValues(rest.find(({ tag }) => tag === Tag.SEQUENCE)?.content)
+  const serials = entries.map(({ content }) =>
+    serialOf(decodeDerValues(content)[0]?.content.toString('hex') ?? ''),
+  )
   const extensions = [rest.find(({ tag }) => tag === EXTENSIONS_TAG), ...entries].flatMap((each) =>
-    valuesIn(valuesIn(each?.content).find(({ tag }) => tag === Tag.SEQUENCE)?.content),
+    decodeDerValues(decodeDerValues(each?.content).find(({ tag }) => tag === Tag.SEQUENCE)?.content),
   )
   // Skip the signature's first byte, which in a DER bit string counts the unused bits.
   return {
@@ -114,11 +116,11 @@ function fieldsOf(list: DerValue) {
 }
 
 /**
- * Whether an extension is a delta marker, or critical and unknown. Such a list cannot prove a certificate valid (RFC
- * 5280, 5.2 and 5.3).
+ * Whether a CRL extension marks a delta list, or is critical and unknown. Such a list cannot prove a certificate valid
+ * (RFC 5280, 5.2 and 5.3).
  */
 function makesListIncomplete({ content }: DerValue): boolean {
-  const [id, flag] = valuesIn(content)
+  const [id, flag] = decodeDerValues(content)
   const isCritical = flag?.tag === Tag.BOOLEAN && flag.content[0] !== 0
   return (
     id?.whole.equals(DELTA_CRL_OID) ||
@@ -132,5 +134,7 @@ function hasSigned(key: KeyObject, signed: Buffer, signature: Buffer): boolean {
   if (!/^(rsa|ec|dsa)/.test(type)) return verify(null, signed, key, signature)
   const keys = type === 'rsa' ? [key, { key, padding: constants.RSA_PKCS1_PSS_PADDING }] : [key]
   const only = key.asymmetricKeyDetails?.hashAlgorithm
-  return keys.some((each) => (only ? [only] : HASHES).some((hash) => verify(hash, signed, each, signature)))
+  return keys.some((each) =>
+    (only ? [only] : SIGNATURE_HASHES).some((hash) => verify(hash, signed, each, signature)),
+  )
 }

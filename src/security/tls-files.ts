@@ -35,8 +35,8 @@ export class TlsFiles {
   readonly #log: Logger
   readonly #files: KeyFiles
   readonly #siblings: Siblings | undefined
-  readonly #server: CredentialFiles | undefined
-  readonly #client: CredentialFiles | undefined
+  readonly #serverCredentials: CredentialFiles | undefined
+  readonly #clientCredentials: CredentialFiles | undefined
   readonly #revocations: RevocationFiles | undefined
   #timer: Timer | undefined
 
@@ -74,7 +74,7 @@ export class TlsFiles {
       )
     for (const warning of this.#revocations?.warnings ?? []) this.#log.warn({}, `${warning}: replace it`)
     if (isServing) {
-      this.#server = new CredentialFiles(files, this.#revocations, {
+      this.#serverCredentials = new CredentialFiles(files, this.#revocations, {
         prefix: 'tlsServer',
         certificate: tlsServerCertPath,
         privateKey: tlsServerKeyPath,
@@ -82,10 +82,10 @@ export class TlsFiles {
         trusted: tlsServerTrustCertPath,
       })
       this.#warnOfReadableKey(tlsServerKeyPath)
-      this.#warnOfDates(this.#server)
+      this.#warnOfDates(this.#serverCredentials)
     }
     if (config.tlsEnable) {
-      this.#client = new CredentialFiles(files, this.#revocations, {
+      this.#clientCredentials = new CredentialFiles(files, this.#revocations, {
         prefix: 'tlsClient',
         certificate: config.tlsClientCertPath,
         privateKey: config.tlsClientKeyPath,
@@ -93,14 +93,14 @@ export class TlsFiles {
         trusted: config.tlsClientTrustCertPath,
       })
       this.#warnOfReadableKey(config.tlsClientKeyPath)
-      this.#warnOfDates(this.#client)
+      this.#warnOfDates(this.#clientCredentials)
     }
   }
 
   /** TLS settings for the network. Undefined if TLS is off. */
   get security(): NetSecurity | undefined {
     const { tlsServerMode, tlsServerNeedClientAuth, tlsClientAuthServer } = this.#config
-    const [server, client] = [this.#server, this.#client]
+    const [server, client] = [this.#serverCredentials, this.#clientCredentials]
     if (!server && !client) return undefined
     return {
       server: server && {
@@ -125,7 +125,7 @@ export class TlsFiles {
 
   /** A warning about this server's certificates and revocation lists that need replacing. Empty if there are none. */
   get warning(): string {
-    const ends = [this.#server, this.#client].flatMap((files) => {
+    const ends = [this.#serverCredentials, this.#clientCredentials].flatMap((files) => {
       const pem = files?.credentials.certificate
       return pem
         ? expiryWarningOf(`the certificate ${files.paths.certificate}`, validityOf(pem), this.#clock.nowMs())
@@ -144,7 +144,7 @@ export class TlsFiles {
   }
 
   get hasFiles(): boolean {
-    return this.#server !== undefined || this.#client !== undefined
+    return this.#serverCredentials !== undefined || this.#clientCredentials !== undefined
   }
 
   stop(): void {
@@ -154,7 +154,7 @@ export class TlsFiles {
   /** Reads the files that have changed. */
   reload(): void {
     this.#revocations?.reload()
-    for (const files of [this.#server, this.#client]) {
+    for (const files of [this.#serverCredentials, this.#clientCredentials]) {
       try {
         if (files?.reload(this.#clock.nowMs()))
           this.#log.info({ certificate: files.paths.certificate }, 'certificate read again')
@@ -189,7 +189,7 @@ class CredentialFiles {
   readonly #files: KeyFiles
   readonly #revocations: RevocationFiles | undefined
   #stamp: string
-  /** Why the current files were rejected. Time or a permission change can fix that, so they are retried. */
+  /** Why the current files were rejected. They are retried, as they may become valid or readable without an edit. */
   #failure: string | undefined
 
   /** @throws MqError badSetting */
@@ -224,7 +224,7 @@ class CredentialFiles {
 
   #readValid(nowMs: number): TlsCredentials {
     const credentials = this.#read()
-    // Check the dates of changed files only, so that unchanged, expired CAs do not block a new certificate.
+    // Check validity dates only in changed files, so that an unchanged, expired CA does not block a new certificate.
     const { certificate, trusted } = this.credentials
     const changed = {
       certificate: credentials.certificate === certificate ? undefined : credentials.certificate,

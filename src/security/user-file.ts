@@ -18,7 +18,7 @@ export function replaceUserFileSync(disk: Disk, path: string, content: Buffer): 
   }
 }
 
-/** Overwrites a file in one padded write, so that a kill leaves none of the old content. Closes the file. */
+/** Overwrites a file in one write, padded to the old length, so that a kill leaves no old content. Closes the file. */
 function overwrite(file: File, content: Buffer): void {
   try {
     const padding = Buffer.alloc(Math.max(0, file.sizeSync() - content.length), '\n')

@@ -73,7 +73,7 @@ describe('users in a catalogue', () => {
     const [file, copy] = [fastJsonBytes(b.users.content()), b.copies.encode()]
     await a.change('ann', deleteUser)
     await a.change('bob', rotate)
-    b.copies.take(copy)
+    b.copies.applyFromMaster(copy)
     assert.deepEqual(b.logins(), ['bob:new'])
     await test.stop('a')
     await test.stop('b')
@@ -127,7 +127,7 @@ describe('users in a catalogue', () => {
     b.copies.follow(() => assert.fail('copied'))
     b.users.onChange = () => {
       lines++
-      b.copies.changed()
+      b.copies.scheduleReplication()
     }
     await test.run(
       a.directory.change(

@@ -7,7 +7,7 @@ import type { Broker } from '../broker/broker.ts'
 import type { CatalogueSection } from '../broker/tables/catalogue/section.ts'
 import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 
-/** Connects a broker's users to the catalogue, in any role. Each replica takes them from its own catalogue copy. */
+/** Syncs a broker's users with the catalogue. Leaders and followers each read them from their own catalogue copy. */
 export class UserSection implements CatalogueSection<UserEntry> {
   readonly kind: typeof USERS = USERS
   readonly view: UserView
@@ -34,7 +34,7 @@ export class UserSection implements CatalogueSection<UserEntry> {
         this.view.reset()
         this.#onCatalogueChanged()
       }
-    if (directory.wasShared && !catalogue.isJoined) this.view.leave()
+    if (directory.wasInCatalogue && !catalogue.isJoined) this.view.leaveCatalogue()
     this.#syncFromCatalogue()
   }
 
@@ -81,7 +81,7 @@ export class UserSection implements CatalogueSection<UserEntry> {
 
   #syncFromCatalogue(): void {
     const { isJoined, table } = this.#catalogue
-    if (!isJoined && this.view.clusterIds.length > 0) this.view.leave()
+    if (!isJoined && this.view.clusterIds.length > 0) this.view.leaveCatalogue()
     if (this.#copies) this.#copies.isShared = isJoined
     if (isJoined) this.view.follow([table.log])
   }

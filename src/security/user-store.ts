@@ -33,7 +33,7 @@ export class UserStore {
   readonly #parts: Parts
   #secretBox: SecretBox | undefined
   #metadata: Metadata | undefined
-  /** Whether the key was unusable at startup. It is not retried, which would repeat the warnings for each device. */
+  /** Whether the encryption key was unusable at startup. A retry would only repeat the warnings for each device. */
   readonly #wasKeyUnusable: boolean = false
 
   /** @throws MqError storeUnreadable, badBody */
@@ -114,7 +114,7 @@ export class UserStore {
       this.#secretBox = undefined
       throw error
     }
-    metadata.onLine = () => this.copies?.changed()
+    metadata.onLine = () => this.copies?.scheduleReplication()
     this.#metadata = metadata
     return this.#secretBox
   }

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
 
-/** Exports of cli.ts. */
+/** The exports of the command-line bundle (cli.ts). */
 interface Cli {
   runCli(argv: readonly string[]): Promise<void>
 }
@@ -27,7 +27,7 @@ interface Program extends Cli {
   readonly scripts: ReadonlyMap<string, Script>
 }
 
-/** The header has 8 bytes, because V8 would copy a code cache that is not 8-byte aligned. */
+/** The size of a code cache file's header. V8 would copy a code cache that is not 8-byte aligned. */
 const CACHE_HEADER_BYTES = 8
 
 /** Node.js modules that few commands use, and that take milliseconds to load. */

@@ -4,18 +4,18 @@ import type { Module } from '../modules/contract/module.ts'
 import { toolLoaders, verbFiles } from './generated/lazy-index.ts'
 import { modules } from './modules.ts'
 
-const all: readonly Module[] = modules
+const allModules: readonly Module[] = modules
 
 export const nouns: Readonly<Record<string, string>> = Object.assign(
   {},
   coreNouns,
-  ...all.map((each) => each.nouns),
+  ...allModules.map((each) => each.nouns),
 )
 
 export const shortcuts: Readonly<Record<string, string>> = Object.assign(
   {},
   coreShortcuts,
-  ...all.map((each) => each.shortcuts),
+  ...allModules.map((each) => each.shortcuts),
 )
 
 /** Whether a command-line word selects admin commands: a noun such as `topic`, or a shortcut such as `doctor`. */

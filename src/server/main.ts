@@ -3,7 +3,7 @@
 // of a syntax error.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (process.pid === 1) {
-  // A container's process 1 has no default signal actions, so it would ignore signals that no command handles.
+  // Exit on signals explicitly, because a container's process 1 ignores those that have no handler.
   const endAt = (signal: NodeJS.Signals, exitCode: number): void => {
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(exitCode)

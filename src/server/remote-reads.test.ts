@@ -14,7 +14,7 @@ import { TestKafka } from '../modules/kafka/test-kit/test-kafka.ts'
 import { configureShare, TestSharer } from '../modules/kafka/test-kit/test-sharer.ts'
 import { TopicAdmin } from '../modules/rocketmq/model/admin/topic-admin.ts'
 import { TestGateway } from '../modules/rocketmq/remoting/test-kit/test-gateway.ts'
-import { unsearchedIn } from '../protocol/body/unsearched.ts'
+import { findUnsearchedRemark } from '../protocol/body/unsearched.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import { TestTier } from '../tiering/test-kit/test-tier.ts'
@@ -246,6 +246,6 @@ describe('RocketMQ clients of remote messages', () => {
     tier.setOutage(true)
     const { body, remark } = await ask(RequestCode.QUERY_MESSAGE, query)
     assert.ok(body?.includes('local'))
-    assert.equal(unsearchedIn(remark)?.untilMs, tier.store.earliestStoredMs())
+    assert.equal(findUnsearchedRemark(remark)?.untilMs, tier.store.earliestStoredMs())
   })
 })

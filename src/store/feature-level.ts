@@ -38,7 +38,7 @@ export class FeatureLevel {
   }
 
   /**
-   * A new store begins at the newest level. Any other without a format file has level 1.
+   * Initialises the feature level: the newest for a new store, and 1 for a used store without a format file.
    * @param stored the result of `checkStoreFormat`
    */
   open(stored: GroupFeatures | undefined, logEnd: number): void {
@@ -52,7 +52,7 @@ export class FeatureLevel {
     writeStoreFormat(disk, this.#rootDir, this.#state)
   }
 
-  /** Whether the group's level allows a format feature. If not, defaults must keep the old format. */
+  /** Whether the broker group's feature level allows this storage format feature. */
   allows({ level, name }: FormatFeature): boolean {
     const state = this.#state
     if (level <= state.level) return true
@@ -91,14 +91,14 @@ export class FeatureLevel {
     this.adopt({ ...this.#state, tableLevel })
   }
 
-  /** Why a program cannot be a replica; undefined if it can. */
+  /** Why a broker of this release cannot be a replica in this group; undefined if it can. */
   refusalOf(replica: Release): string | undefined {
     return unsupportedBy(replica, this.#state)
   }
 
   /**
-   * Accepts a replica. An older one lowers the level of a new group to its own.
-   * @throws MqError refused: see `refusalOf`
+   * Accepts a replica. If the group is new, a replica of an older release lowers the group's level to its own.
+   * @throws MqError refused if the replica's release is not compatible
    */
   admit(replica: Release): void {
     const refusal = this.refusalOf(replica)
@@ -121,7 +121,7 @@ export class FeatureLevel {
     this.follow({ ...other, level: this.#state.level, tableLevel: tableLevelOf(this.#state) })
   }
 
-  /** Like `merge`, but also takes the master's or leader's level. A downgraded master does not undo an upgrade. */
+  /** Takes the master's or leader's level and used features. A downgraded master does not undo an upgrade. */
   follow(master: GroupFeatures): void {
     this.adopt({ ...master, levelMin: Math.max(master.levelMin, this.#state.levelMin) })
   }

@@ -61,7 +61,7 @@ import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
 import { positionsWithChecksums } from './recovery/recovery-positions.ts'
 import { StoreStart } from './recovery/store-start.ts'
-import { DiskWatch, type DueStep } from './retention/disk-watch.ts'
+import { DiskWatch, type TimerDeliveryStep } from './retention/disk-watch.ts'
 import { RecordAges } from './retention/record-ages.ts'
 import type { ReserveFile } from './retention/reserve-file.ts'
 import { Retention } from './retention/retention.ts'
@@ -103,10 +103,10 @@ export class MessageStore {
   readonly tagsCode: TagsCode
   /** The machine's clock. Detects when the clock is set. */
   readonly clock: WatchedClock
-  /** The broker group's time, on which `clock` is based. File times come from the machine's clock instead. */
+  /** The clock shared by the broker group, on which `clock` is based. File times use the machine's own clock. */
   readonly groupClock: GroupClock
   readonly time: StoreClock
-  /** The broker's callbacks. Set by `opening`. */
+  /** The callbacks of the broker that runs this store. Set when the store is opened. */
   owner: StoreOwner = {}
   /** Set before `open` if the broker has a bucket. */
   tier: Tier | undefined
@@ -124,11 +124,11 @@ export class MessageStore {
   readonly #checkpointer: CheckpointWriter
   readonly #retention: Retention
   readonly #admission: AppendAdmission
-  readonly #watch: DiskWatch
+  readonly #diskWatch: DiskWatch
   readonly #redispatch: Redispatch
   readonly #missingEntries: MissingEntries
   readonly #lifecycle: StoreLifecycle
-  readonly #start: StoreStart
+  readonly #storeStart: StoreStart
 
   /** @throws MqError badSetting when sizes do not fit their formats */
   // biome-ignore lint/complexity/noExcessiveLinesPerFunction: creates the parts, one after the other
@@ -148,7 +148,7 @@ export class MessageStore {
     this.time = new StoreClock(this.clock)
     this.clock.onSet(() => this.#pipeline.clockSet())
     const { rootDir, index: shape } = settings
-    // A failed synchronous read is repeated asynchronously, and only then checked for lost data.
+    // Look for lost data only in asynchronous reads, because a failed synchronous read is retried as one.
     const worn = new LossTolerantDisk(disk, logger, () => !quickReads.isReading)
     const handles = new HandlePool(worn, settings.handlesMax)
     const files = { disk: worn, handles }
@@ -198,7 +198,7 @@ export class MessageStore {
       logger,
       holes,
       lookup: this.#lookup,
-      start: () => this.#start,
+      start: () => this.#storeStart,
       checkpointer: () => this.#checkpointer,
       missing: () => this.#missingEntries,
     })
@@ -210,9 +210,9 @@ export class MessageStore {
       cache,
       quick: quickReads,
       logger,
-      onAccessFailed: (error) => this.#watch.accessFailed(error),
+      onAccessFailed: (error) => this.#diskWatch.accessFailed(error),
       beforeShortened: () => {
-        // Record the feature only while open, because recovery only finds names that were stored before.
+        // Record the use of long names only after recovery, which finds only names that were recorded before.
         if (this.isOpen) this.features.use(LONG_NAMES)
       },
     })
@@ -244,16 +244,16 @@ export class MessageStore {
         if (!this.#pipeline.isCopy) this.deletions.rolledBack(host.log)
         this.owner.rolledBack?.()
       },
-      onExtendFailed: () => this.#watch.extendFailed(),
-      beforeWrite: () => this.#watch.beforeWrite(),
+      onExtendFailed: () => this.#diskWatch.extendFailed(),
+      beforeWrite: () => this.#diskWatch.beforeWrite(),
       onWriteFailed: (error) => {
         // Mark the failure now: earlier written data may be lost too, and the next datasync may be far off.
         if (this.log.hasFailedSync) this.#checkpointer.mark.set(this.log.durableEnd)
-        this.#watch.writeFailed(error)
+        this.#diskWatch.writeFailed(error)
         this.copyRule?.failed?.(error)
       },
     })
-    this.#watch = new DiskWatch({
+    this.#diskWatch = new DiskWatch({
       host,
       settings,
       log,
@@ -268,7 +268,7 @@ export class MessageStore {
     this.#checkpointer = new CheckpointWriter({
       ...parts,
       pipeline: this.#pipeline,
-      watch: this.#watch,
+      watch: this.#diskWatch,
       timeIndex: this.timeIndex,
       beforePositions: () => {
         keepConfirmed()
@@ -353,10 +353,10 @@ export class MessageStore {
       indexAgain: (from) => catchUp?.repeatFrom(from),
       saveQueues: () => checkpointer.saveQueues(),
       isOpen: () => this.isOpen,
-      spaceProblem: () => (this.#watch.isOnlyAboveLimit ? undefined : this.#watch.refusal),
+      spaceProblem: () => (this.#diskWatch.isOnlyAboveLimit ? undefined : this.#diskWatch.refusal),
     })
     const abort = new AbortFile(disk, rootDir, host)
-    this.#start = new StoreStart({
+    this.#storeStart = new StoreStart({
       ...parts,
       holes,
       damage,
@@ -380,8 +380,8 @@ export class MessageStore {
       pipeline: this.#pipeline,
       retention: this.#retention,
       admission: this.#admission,
-      watch: this.#watch,
-      start: this.#start,
+      watch: this.#diskWatch,
+      start: this.#storeStart,
       onStored: (position) => this.#onLocallyStored(position),
     })
   }
@@ -390,9 +390,7 @@ export class MessageStore {
     return this.owner.retentionRules
   }
 
-  /**
-   * Whether messages are kept for the bucket's retention time. Also on a replica without its URL, which may yet lead.
-   */
+  /** Whether messages are kept for the bucket's retention time. Also on a replica with no bucket, as it may lead. */
   get isTiered(): boolean {
     return this.tier ? this.tier.isOn : this.owner.hasTieredGroup?.() === true
   }
@@ -422,7 +420,7 @@ export class MessageStore {
     return this.#pipeline.confirmedMs
   }
 
-  /** Log offset from which on the records of topics without a retention setting exist. At most `log.minOffset`. */
+  /** Log offset before which the records of topics with default retention have expired. At most `log.minOffset`. */
   get expiredEnd(): number {
     return this.#retention.expiredEnd
   }
@@ -469,18 +467,18 @@ export class MessageStore {
     this.#pipeline.confirm(position)
   }
 
-  /** Like `confirm` for messages that too few slaves have. Their producers get `replicaTimeout`. */
+  /** Makes messages readable although too few slaves have them. Their producers get `replicaTimeout`. */
   confirmUncopied(position: number): void {
     this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
     this.#pipeline.confirm(position)
   }
 
-  /** Like `confirmUncopied`, but consumers get the messages only after `confirm`. */
+  /** Answers the producers of under-replicated messages with `replicaTimeout`, but does not make them readable yet. */
   answerUncopied(position: number): void {
     this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
   }
 
-  /** Sets why the other replicas cannot store messages. Pass `space` if the reason is full disks. */
+  /** Makes this store refuse messages because other replicas cannot store them. Pass `space` for full disks. */
   refuseForGroup(reason: string | undefined, space?: SpaceReserves): void {
     this.#pipeline.groupRefusal = reason && reason + (space ? this.#retention.advice : '')
     this.#admission.groupSpace = space
@@ -501,7 +499,7 @@ export class MessageStore {
     this.#pipeline.isCopy = true
   }
 
-  /** Why replicated records are refused. A full disk still accepts them if only later records can free space. */
+  /** Why replicated records are refused, if they are. A full disk takes them if only they can free its space. */
   get copyRefusal(): string | undefined {
     return this.hasSpareSpace && this.retentionRules?.needsSpareSpace ? undefined : this.refusal
   }
@@ -520,7 +518,7 @@ export class MessageStore {
         this.copyRefusal === this.refusal ? append() : this.#admission.despiteFullDisk(append),
       isDeleted: (record) => this.deletions.isDeleted(record),
       onDamaged: ({ bytes, count, physicalOffset, queueId, queueOffset, reason, topic }) =>
-        damaged.note({ topic, queueId, queueOffset, count, physicalOffset, bytes, reason }),
+        damaged.reportSkipped({ topic, queueId, queueOffset, count, physicalOffset, bytes, reason }),
     })
   }
 
@@ -548,7 +546,7 @@ export class MessageStore {
     })
   }
 
-  /** Moves the empty log to the offset at which that of another machine begins. */
+  /** Makes the empty log start at this offset, where the log of the replica to be copied starts. */
   beginAt(offset: number): void {
     this.log.open(offset, offset)
     this.#pipeline.confirmedEnd = offset
@@ -562,7 +560,7 @@ export class MessageStore {
   }
 
   /**
-   * Appends a message, and returns its log offset. See `AppendPipeline.append`.
+   * Appends a message, and returns its log offset.
    * @param priority lets the record use reserved space. Default: a full disk refuses it
    */
   append(
@@ -591,14 +589,14 @@ export class MessageStore {
     return priority === undefined ? append() : this.#admission.withPriority(priority, append)
   }
 
-  /** Priority for copying due timer messages, if the disk is full and deletes nothing: they then pin their log file. */
-  priorityIfHoldingLog(step: DueStep): AppendPriority | undefined {
+  /** Append priority for due timer messages on a full disk that deletes nothing: undelivered, they keep their file. */
+  priorityIfHoldingLog(step: TimerDeliveryStep): AppendPriority | undefined {
     return this.refusal === undefined || this.deletesForSpace ? undefined : step
   }
 
   /** @throws MqError notWritable if a dead letter of this size would use the space kept for acks, here or on slaves */
   requireSpaceToCopy(bodyBytes: number): void {
-    if (this.#watch.lacksSpaceToCopy(bodyBytes))
+    if (this.#diskWatch.lacksSpaceToCopy(bodyBytes))
       throw new MqError('notWritable', this.refusal ?? 'the disk is nearly full')
   }
 
@@ -609,27 +607,27 @@ export class MessageStore {
 
   /** Whether a write has failed, or would fail, for lack of disk space. */
   get isOutOfSpace(): boolean {
-    return this.#watch.isOutOfSpace
+    return this.#diskWatch.isOutOfSpace
   }
 
   /** The file that reserves disk space for the journal of the metadata tables. */
   get journalReserve(): Pick<ReserveFile, 'moveTo' | 'sizeBytes'> {
-    return this.#watch.journalReserve
+    return this.#diskWatch.journalReserve
   }
 
-  /** Whether the disk has room for a few small records, such as transaction markers (priority `ending`). */
+  /** Whether the disk has room for a few small records that end something, such as transaction markers. */
   get hasSomeSpace(): boolean {
-    return this.#admission.isHealthy && this.#watch.hasSomeSpace
+    return this.#admission.isHealthy && this.#diskWatch.hasSomeSpace
   }
 
-  /** Whether messages are refused, but the disk has room for receipts and retries (priority `consuming`). */
+  /** Whether new messages are refused, but the disk still has room for consumers' acknowledgements and retries. */
   get hasSpareSpace(): boolean {
-    return this.#admission.isHealthy && this.#watch.hasSpareSpace
+    return this.#admission.isHealthy && this.#diskWatch.hasSpareSpace
   }
 
   /** Whether the disk space above the usage limit is nearly or fully used up. */
   get isSpareSpaceLow(): boolean {
-    return this.#watch.isSpareSpaceLow
+    return this.#diskWatch.isSpareSpaceLow
   }
 
   /** Starts a large batch that is encoded outside the log. The caller must `release` the result. */
@@ -657,8 +655,8 @@ export class MessageStore {
   }
 
   /**
-   * Repairs a queue offset whose record a `makeReader` caller has found to be wrong. When this resolves, the record can
-   * be read, or is known to be lost.
+   * Repairs a queue entry whose record a reader has found to be wrong. When this resolves, the record can be read, or
+   * is known to be lost.
    * @throws the disk's error
    */
   repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
@@ -688,12 +686,12 @@ export class MessageStore {
     this.#pipeline.reserve(bytes)
   }
 
-  /** Returns the message at a log offset, if there is one. See `MessageLookup.at`. */
+  /** Returns the message at a log offset, if there is one. */
   recordAt(physicalOffset: number): Buffer | undefined {
     return this.#records.messages.at(physicalOffset)
   }
 
-  /** Like `recordAt`, but a record only in the bucket can count as missing. For starts, sends and local-only topics. */
+  /** Returns the message at a log offset without reading the bucket, so a record only there can count as missing. */
   localRecordAt(physicalOffset: number): Buffer | undefined {
     return unlessRemote(() => this.recordAt(physicalOffset))
   }
@@ -747,13 +745,13 @@ export class MessageStore {
     return offset > this.log.minOffset ? offset : this.expiredEnd
   }
 
-  /** Extends a queue to an offset that consumers have passed, if recovery has found that its end may be lost. */
+  /** Extends a queue to an offset that consumers have already reached, if recovery may have lost the queue's end. */
   extendQueueTo(topic: string, queueId: number, queueOffset: number): void {
-    this.#start.extendQueueTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
+    this.#storeStart.extendQueueTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
   }
 
   /**
-   * Deletes the queues of one or more topics: see `TopicDeletions`.
+   * Deletes the queues of one or more topics. Their records stay in the log until they expire.
    * @throws the disk's error
    */
   deleteTopic(...topics: string[]): void {
@@ -803,12 +801,12 @@ export class MessageStore {
     return this.#retention.usedRatio()
   }
 
-  /** Makes all confirmed messages durable before a stop: see `StoreLifecycle.markSynced`. */
+  /** Makes all confirmed messages durable before a stop, and records that for the next start. */
   markSynced(syncTables: () => Promise<boolean>): Promise<void> {
     return this.#lifecycle.markSynced(syncTables)
   }
 
-  /** Finishes all work, makes everything durable and unlocks the folder: see `StoreLifecycle.close`. */
+  /** Finishes all work, makes everything durable and unlocks the folder. `isPatient`: waits minutes for the disk. */
   close({ isPatient = false } = {}): Promise<void> {
     return this.#lifecycle.close(isPatient)
   }
@@ -820,16 +818,16 @@ export class MessageStore {
       pipeline: this.#pipeline,
       rewriter,
       mark: this.#checkpointer.mark,
-      fullDisk: () => this.#watch.refusalWith(this.#retention),
+      fullDisk: () => this.#diskWatch.refusalWith(this.#retention),
       fenced: () => this.tier?.refusal,
       onRefusal: () => this.copyRule?.refuses?.(),
-      space: this.#watch,
+      space: this.#diskWatch,
     })
   }
 
   #onLocallyStored(position: number): void {
     this.storedEnd = position
-    if (this.tier || this.retentionRules?.needsSpareSpace) this.#watch.checkIfGrown()
+    if (this.tier || this.retentionRules?.needsSpareSpace) this.#diskWatch.checkIfGrown()
     if (this.copyRule) this.copyRule.stored(position)
     else this.#pipeline.confirm(position)
   }

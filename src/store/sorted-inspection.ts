@@ -78,7 +78,7 @@ export function* sortedMessages(
 
 /**
  * Whether a replica still has to copy the segments of its group.
- * @throws MqError storeUnreadable if that is possible, and not known
+ * @throws MqError storeUnreadable if the store's files do not show the answer
  */
 export function lacksSorted(disk: Disk, rootDir: string): boolean {
   try {

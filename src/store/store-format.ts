@@ -66,7 +66,7 @@ export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFea
   )
   const content = { format, features, neededVersion: FIRST_VERSIONS[Math.max(format, features.levelMin)] }
   file.replaceSync(content)
-  // Replace the backup file too: an older release would open the store with it if the new file were damaged.
+  // Replace the backup too, or an older release could fall back to it and open a store that it cannot read.
   if (disk.statSync(backupPathOf(file.path))) file.replaceSync(content, true)
 }
 

@@ -54,16 +54,16 @@ const SILENT: Logger = {
 }
 
 /**
- * Maximum number of records without an entry for which other queues are searched. Beyond it, the
- * queues are too damaged to find out where the records belong.
+ * Maximum number of records missing from their own queue that are looked up in other queues. With more, the queues are
+ * too damaged to find out where the records belong.
  */
 const UNMATCHED_RECORDS_MAX = 10_000
 
-/** One queue according to the log and to its own files. */
+/** The result of comparing one queue's files with its records in the log. */
 export interface InspectedQueue {
   readonly topic: string
   readonly queueId: number
-  /** Messages of the queue in the log, and before it in segments. */
+  /** Number of the queue's messages in the log and in segments. */
   messages: number
   /** Queue offsets of the queue's first and last message. */
   minOffset: number
@@ -83,7 +83,7 @@ export interface StoreInspection {
   readonly batchedMessages: number
   readonly sorted: SortedInspection
   readonly minOffset: number
-  /** Offset at which a start would end the log. */
+  /** Log offset at which recovery would truncate the log. */
   readonly end: number
   /** Whether invalid data follows the log's end, rather than zeros. A start cuts it off and keeps a copy. */
   readonly isDamaged: boolean
@@ -198,8 +198,8 @@ export class StoreInspector {
   }
 
   /**
-   * Calls `visit` for each message from a log offset on, also for sorted ones, until it returns false.
-   * @param onRemote see `sortedMessages`
+   * Calls `visit` for each message from a log offset on, including those in segments, until it returns false.
+   * @param onRemote gets the topics with messages that are skipped because only the bucket has them
    * @throws as `inspect`
    */
   visit(
@@ -235,8 +235,8 @@ export class StoreInspector {
   }
 
   /**
-   * Checks the tags code too: a wrong hash would hide the message from consumers that filter by
-   * tag. Delay queues have the due time in its place.
+   * Whether an entry matches a record, including its tags code: a wrong one would hide the message from consumers that
+   * filter by tag. Delay queues store the due time there instead.
    */
   #isEntryOf(entry: QueueEntry | undefined, record: RecordScan, topic: string): boolean {
     if (entry?.physicalOffset !== record.physicalOffset || entry.bytes !== record.bytes) return false
@@ -329,7 +329,7 @@ export class StoreInspector {
     )?.sign
   }
 
-  /** Walks through the log like a start that has lost its queues. */
+  /** Returns a log iterator that treats damage as recovery does when it rebuilds all queues. */
   #walk(files: FileSequence, wasCleanStop: boolean, onGap: (gap: LogGap) => void): LogWalk {
     const from = files.firstOffset
     const positions = positionsMatchingLog(
@@ -389,7 +389,7 @@ export class StoreInspector {
   #window(topic: string, queueId: number, fileBytes: number): QueueWindow {
     const dir = this.#queueDir(topic, queueId)
     const topicDir = this.#topicDir(topic)
-    // If the topic's path is a file, a lookup below it finds nothing. Listing it reports the proper error.
+    // List the path if it is a file instead of a folder, so that the disk reports the proper error.
     if (this.#disk.statSync(topicDir)?.isDirectory === false)
       this.#access({ topic, dir: topicDir }, () => this.#disk.listSync(topicDir))
     const isThere = this.#access({ topic, queueId, dir }, () => this.#disk.statSync(dir)) !== undefined
@@ -408,7 +408,7 @@ export class StoreInspector {
     return new QueueWindow(isRead ? files : undefined)
   }
 
-  /** Whether a record's queue entry is right or wrong, or the record is a stray with a damaged queue or offset. */
+  /** Classifies a record: its queue entry is right, its entry is wrong, or its own header is damaged (`stray`). */
   #placementOf(
     record: RecordScan,
     window: QueueWindow,
@@ -512,7 +512,7 @@ function countRecord(queue: InspectedQueue, record: RecordScan): void {
   queue.maxOffset = record.queueOffset + record.count - 1
 }
 
-/** Counts a message from a segment. Offset gaps do not count as holes there: compaction and aborts leave them. */
+/** Counts a message from a segment. Missing offsets are no error there, because compaction and aborts leave gaps. */
 function countSorted(queues: Map<string, InspectedQueue>, message: RecordScan): void {
   const key = `${message.topic}/${message.queueId}`
   const queue = queues.get(key) ?? newQueue(message)

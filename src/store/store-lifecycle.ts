@@ -157,7 +157,7 @@ export class StoreLifecycle {
   async markSynced(syncTables: () => Promise<boolean>): Promise<void> {
     const store = this.#store
     const { abort, checkpointer, host } = this.#parts
-    // An unused store must not be marked as synced, because the next start must still detect the earlier crash.
+    // A store that never served clients keeps the signs of an earlier crash, so that the next start detects it.
     if (!this.isOpen || (store.isUnused && !this.recovery?.wasSynced)) return
     const mark = async (): Promise<void> => {
       await checkpointer.syncLog(store.log.writtenEnd)

@@ -7,7 +7,7 @@ export interface StoreOwner {
   /** Decides which records are kept. Default: all records expire with their log files. */
   readonly retentionRules?: RetentionRules
   readonly holders?: DiskUsageSurvey
-  /** Returns the topics for which each start looks for the files of every queue. Called before the recovery. */
+  /** Returns the topics whose queue files every start checks one by one. Called before the recovery. */
   watchedTopics?(): Steps<ReadonlySet<string>>
   /** Runs after the recovery, before retention and other periodic work begin. */
   recovered?(): Steps
@@ -21,7 +21,7 @@ export interface StoreOwner {
   /** Called when a failed write has removed messages, after their producers were notified. */
   rolledBack?(): void
   /**
-   * Called before log files are deleted.
+   * Called before log files are deleted, to keep those with messages that still wait for delivery.
    * @param isForced whether a full disk needs their space
    * @returns the log offset of the first message before `minOffset` that is still needed, or any later offset
    */
@@ -34,7 +34,7 @@ export interface StoreOwner {
 
 /** Finds out what fills the disk. The broker implements it. */
 export interface DiskUsageSurvey {
-  /** Text about what fills the disk, which any client may see. Empty before the first `update`. */
+  /** Text on what fills the disk, safe to show to any client. Empty until the first `update`. */
   readonly advice: string
   /** Measures again what fills the disk. @throws the disk's error */
   update(): Promise<void>

@@ -8,7 +8,7 @@ export type FlushDiskType = 'ASYNC_FLUSH' | 'SYNC_FLUSH'
 /** RocketMQ's retention settings (docs/protocol/storage.md#retention). */
 export interface RetentionSettings {
   readonly fileReservedHours: number
-  /** Replaces a shorter `fileReservedHours` for the topics that go to a bucket. */
+  /** Minimum retention in hours for topics that are uploaded to a bucket, if `fileReservedHours` is shorter. */
   readonly tieredHours?: number
   /** Hours of the day at which expired files are deleted. */
   readonly deleteWhen: readonly number[]
@@ -31,7 +31,7 @@ export interface ScrubSettings {
   readonly intervalMs: number
 }
 
-/** Settings of a store. `server` creates them from its table of settings. */
+/** Settings of a store. The server builds them from the broker's settings. */
 export interface StoreSettings {
   /** Folder of the whole store (storePathRootDir). */
   readonly rootDir: string
@@ -44,7 +44,7 @@ export interface StoreSettings {
   readonly flushDiskType: FlushDiskType
   /** With ASYNC_FLUSH: interval in which written bytes are made durable. */
   readonly flushIntervalMs: number
-  /** With SYNC_FLUSH: maximum time that a response waits for the device. */
+  /** With SYNC_FLUSH: maximum time that a response waits for the disk sync. */
   readonly syncFlushTimeoutMs: number
   /** Whether records get a CRC of all their bytes (enabledAppendPropCRC). */
   readonly appendsCrc: boolean
@@ -54,14 +54,11 @@ export interface StoreSettings {
   readonly acceptsHole: boolean
   /** Whether a start accepts that the log is missing although the rest of the store shows that there was one. */
   readonly acceptsLostLog: boolean
-  /**
-   * For tools: whether a start rebuilds the queues from the whole log, and also keeps whole records
-   * after a torn one.
-   */
+  /** For tools: whether a start rebuilds the queues from the whole log, and keeps valid records after a torn one. */
   readonly isRebuild?: boolean
   /** Offsets of records that a rebuild treats as damaged (`StoreInspection.misplaced`). */
   readonly misplaced?: ReadonlySet<number>
-  /** Log offset at which a start ends the log. What follows is removed, and must have been copied before. */
+  /** Log offset at which a start truncates the log. The caller must have backed up what follows. */
   readonly endsAt?: number
   /**
    * Log offset up to which a Raft group has committed the log. Recovery reads no further, unless a checkpoint is beyond
@@ -72,7 +69,7 @@ export interface StoreSettings {
   readonly committedRanges?: readonly ChecksummedRange[]
   /** Slot and entry counts of the key index files; undefined for no key index. */
   readonly index: IndexShape | undefined
-  /** Setting messageDelayLevel. */
+  /** The delay of each delay level, as in RocketMQ's setting `messageDelayLevel`. */
   readonly delayLevels: string
   /** Maximum number of bytes of the log's end kept in memory. */
   readonly tailBytesMax: number
@@ -84,7 +81,7 @@ export interface StoreSettings {
   readonly retention: RetentionSettings
   /** Settings of the background scrubber. Default: no scrubbing. */
   readonly scrub?: ScrubSettings
-  /** Written to the `abort` file, as RocketMQ does. */
+  /** The process id to write to the `abort` file, as RocketMQ does. */
   readonly processId: string
 }
 

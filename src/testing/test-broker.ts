@@ -1,5 +1,6 @@
 import type { Host, Logger } from '../base/host.ts'
 import {
+  booleanRule,
   callback,
   check,
   checkOptions,
@@ -14,7 +15,6 @@ import {
   type RulesOf,
   text,
   texts,
-  yesOrNo,
 } from '../client/checks.ts'
 import type { Client } from '../client/client.ts'
 import type { ConnectOptions } from '../client/connect.ts'
@@ -108,12 +108,12 @@ const optionRules: RulesOf<TestBrokerOptions> = {
   clock: oneOf('virtual', 'real'),
   topics: texts,
   replicas: replicasRule,
-  grpc: yesOrNo,
-  kafka: yesOrNo,
-  amqp: yesOrNo,
-  mqtt: yesOrNo,
-  openwire: yesOrNo,
-  stomp: yesOrNo,
+  grpc: booleanRule,
+  kafka: booleanRule,
+  amqp: booleanRule,
+  mqtt: booleanRule,
+  openwire: booleanRule,
+  stomp: booleanRule,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -212,7 +212,7 @@ export class TestBroker {
     return this.#leaderUrlOf(this.amqpUrls)
   }
 
-  /** The URLs of all members, for AMQP clients that reconnect to another one. */
+  /** The AMQP URLs of all Raft members, for clients that reconnect to another member. */
   get amqpUrls(): string[] {
     return this.#group.portsOf('amqp').map((port) => `amqp://guest:guest@127.0.0.1:${port}`)
   }
@@ -222,7 +222,7 @@ export class TestBroker {
     return this.#leaderUrlOf(this.mqttUrls)
   }
 
-  /** The URLs of all members, for MQTT clients that reconnect to another one. */
+  /** The MQTT URLs of all Raft members, for clients that reconnect to another member. */
   get mqttUrls(): string[] {
     return this.#group.portsOf('mqtt').map((port) => `mqtt://127.0.0.1:${port}`)
   }
@@ -232,7 +232,7 @@ export class TestBroker {
     return this.#leaderUrlOf(this.openwireUrls)
   }
 
-  /** The URLs of all members, for a `failover:` URL. */
+  /** The OpenWire URLs of all Raft members, to build ActiveMQ's `failover:` URL. */
   get openwireUrls(): string[] {
     return this.#group.portsOf('openwire').map((port) => `tcp://127.0.0.1:${port}`)
   }
@@ -245,7 +245,7 @@ export class TestBroker {
     return this.#leaderUrlOf(this.stompUrls)
   }
 
-  /** The URLs of all members, for STOMP clients that reconnect to another one. */
+  /** The STOMP URLs of all Raft members, for clients that reconnect to another member. */
   get stompUrls(): string[] {
     return this.#group.portsOf('stomp').map((port) => `ws://127.0.0.1:${port}`)
   }

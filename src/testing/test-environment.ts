@@ -86,7 +86,7 @@ export class TestEnvironment {
         outsideBytes = net.outsideBytes
         await this.pause(EXTERNAL_TRAFFIC_WAIT_MS)
       }
-      const isQuiet = activity === net.activity && net.inFlightBytes === 0 && net.connecting === 0
+      const isQuiet = activity === net.activity && net.inFlightBytes === 0 && net.pendingConnectCount === 0
       if (isQuiet && this.#clock?.hasEndOfTurnCallbacks !== true) return
       activity = net.activity
     }

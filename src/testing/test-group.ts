@@ -4,7 +4,7 @@ import type { System } from '../server/system/system.ts'
 import type { TestEnvironment } from './test-environment.ts'
 
 /** How many sets of random ports the first start tries. */
-const ATTEMPTS_MAX = 50
+const PORT_ATTEMPTS_MAX = 50
 
 /** How long to wait for an election, in real time. The next constant is the polling interval. */
 const ELECTION_MS_MAX = 20_000
@@ -40,7 +40,7 @@ interface TestGroupOptions {
 
 /** The brokers behind a `TestBroker`: a single one, or the members of a Raft group. */
 export class TestGroup {
-  readonly #machine: TestEnvironment
+  readonly #environment: TestEnvironment
   readonly #members: readonly Member[]
   readonly #isRaft: boolean
   readonly #enabledProtocols: TestGroupOptions['serves']
@@ -52,7 +52,7 @@ export class TestGroup {
     { replicas, serves }: TestGroupOptions,
     startSystem: (host: Host, settings: Settings) => Promise<System>,
   ) {
-    this.#machine = machine
+    this.#environment = machine
     this.#isRaft = replicas !== undefined
     this.#enabledProtocols = serves
     this.#startSystem = startSystem
@@ -107,7 +107,7 @@ export class TestGroup {
       } catch (error) {
         await this.stop()
         const isTaken = error instanceof MqError && error.kind === 'portTaken'
-        if (!isTaken || attempt === ATTEMPTS_MAX) throw error
+        if (!isTaken || attempt === PORT_ATTEMPTS_MAX) throw error
       }
     }
     await this.#startAll()
@@ -132,20 +132,20 @@ export class TestGroup {
    * @throws Error on timeout
    */
   async untilLeader(): Promise<void> {
-    const deadlineMs = this.#machine.realMs + ELECTION_MS_MAX
+    const deadlineMs = this.#environment.realMs + ELECTION_MS_MAX
     while (this.#isRaft && this.#runningMembers.length > this.#members.length / 2) {
-      if (this.#allFollowLeader) return this.#machine.settled()
-      if (this.#machine.realMs > deadlineMs) {
+      if (this.#allFollowLeader) return this.#environment.settled()
+      if (this.#environment.realMs > deadlineMs) {
         const reasons = this.#runningMembers.map(
           ({ name, system }) => `${name}: ${system?.refusal ?? 'no problem'}`,
         )
         throw new Error(`the test broker has no leader after ${ELECTION_MS_MAX} ms (${reasons.join('; ')})`)
       }
-      await this.#machine.pause(POLL_INTERVAL_MS)
+      await this.#environment.pause(POLL_INTERVAL_MS)
     }
   }
 
-  /** Whether all running members vote and follow the leader. Then any one of them may stop. */
+  /** Whether all running members are voters and follow the leader, so that a test can safely stop any of them. */
   get #allFollowLeader(): boolean {
     const leader = this.#leader
     const members = leader?.system?.broker?.replication?.status().raft?.members ?? []
@@ -168,7 +168,7 @@ export class TestGroup {
 
   /** Spaces the members' ports ten apart: each also needs a VIP port below, and Raft and protocol ports above. */
   #choosePorts(): void {
-    const first = this.#machine.randomPort()
+    const first = this.#environment.randomPort()
     for (const [index, member] of this.#members.entries()) member.port = first + 10 * index
   }
 

@@ -1,4 +1,4 @@
-import { hasHiddenHashes, isEncryptedHash, LOST_HASH } from '../backup/encrypted-hashes.ts'
+import { hasEncryptedHashes, isEncryptedHash, LOST_HASH } from '../backup/encrypted-hashes.ts'
 import { Job } from '../backup/job.ts'
 import { tableIn } from '../backup/saved-table.ts'
 import { fileWith } from '../backup/state-files.ts'
@@ -87,7 +87,7 @@ export class ArchiveCatchUp {
     return this.#isArchived(withheldFormOf(record), from)
   }
 
-  /** Whether the archive has these bytes at log offset `from`. Compares only up to the end of one archive piece. */
+  /** Whether the bucket's log copy has these bytes at offset `from`. Compares only within one uploaded object. */
   async #isArchived(own: Buffer, from: number): Promise<boolean> {
     const piece = this.#snapshot.log.pieces.findLast((each) => each.from <= from)
     if (!piece) return false
@@ -108,7 +108,7 @@ export class ArchiveCatchUp {
       .flatMap((path) => [...textsOf(files.get(path) as Buffer)])
     // Keep the local version of tables with encrypted password hashes, because only the master had the key.
     const kept = tables.filter((table) =>
-      hasHiddenHashes(table, files.get(`config/${table.fileName}`), lines),
+      hasEncryptedHashes(table, files.get(`config/${table.fileName}`), lines),
     )
     for (const table of passwordTablesOf(features))
       if (kept.includes(table)) this.#applyWithoutHashes(table, files)
@@ -128,7 +128,7 @@ export class ArchiveCatchUp {
     )
   }
 
-  /** Applies an archived password table except its encrypted hashes: names, deletions, whether logins are required. */
+  /** Applies an archived password table (users, deletions, login rule), but not its encrypted password hashes. */
   #applyWithoutHashes(passwords: PasswordTable, files: ReadonlyMap<string, Buffer>): void {
     const open = [...files].map(([path, content]) => ({
       path,

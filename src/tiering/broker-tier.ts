@@ -18,7 +18,7 @@ import { probeBucket } from './owner/probe.ts'
 import { archiveEndOf, CLAIM_REFUSALS } from './owner/verdict.ts'
 import { BucketPublisher, SupersededError } from './upload/publisher.ts'
 
-/** Pause between rounds while a replica waits for new history, and the first backoff after an error. */
+/** Short pause between tiering rounds: while a replica waits for new uploads, and as the first error backoff. */
 const SHORT_PAUSE_MS = 1000
 /** How long a shutdown waits for the last snapshot to be uploaded. */
 const STOP_TIMEOUT_MS = 3000
@@ -31,7 +31,7 @@ export interface TierSettings {
 }
 
 interface BrokerTierParts {
-  /** Opens the bucket folder of a broker name. */
+  /** Opens a broker group's folder in the bucket. */
   readonly open: (folder: string) => Bucket
   readonly catalogue: FileCatalogue
   readonly settings: TierSettings
@@ -50,7 +50,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   readonly #bucket: Bucket
   readonly #random: Random
   readonly #ownership: BucketOwnership
-  readonly #faults = new Map<string, { readonly at: number; readonly fault: string }>()
+  readonly #faultsByObject = new Map<string, { readonly at: number; readonly fault: string }>()
   #adopter: HistoryAdopter
   #publisher: BucketPublisher | undefined
   /** The newest manifest read from the bucket. `#groupManifest` is the newest one that this broker group wrote. */
@@ -62,7 +62,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   #timer: Timer | undefined
   #isRoundRequested = false
   #roundRequestedMs = Number.NEGATIVE_INFINITY
-  #failures = 0
+  #failedRoundCount = 0
   /** When the last snapshot began. */
   #lastSnapshotMs: number | undefined
   #ledSinceMs = 0
@@ -72,7 +72,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     this.#broker = broker
     this.#parts = parts
     this.#bucket = parts.open(settings.brokerName)
-    // Do not fork the generator: after a simulated restart, a fork would repeat the same object keys.
+    // Use the host's generator, not a fork: after a simulated restart, a fork would repeat the same object keys.
     this.#random = host.random
     this.#ownership = new BucketOwnership({
       broker,
@@ -110,7 +110,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   }
 
   opened(): void {
-    // Start the rounds here: a master that waits for a repair gets neither `start` nor `follow`.
+    // Start the tiering rounds as soon as the store opens, because a master awaiting a repair gets no later call.
     this.#scheduleRound(this.#parts.settings.intervalMs)
   }
 
@@ -128,7 +128,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       this.#reportProblem(messageOf(error))
     }
     store.tierChanged()
-    this.#failures = 0
+    this.#failedRoundCount = 0
     this.hurry()
   }
 
@@ -160,9 +160,9 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   }
 
   reportRead(object: string, at: number, fault?: string): void {
-    const known = this.#faults.get(object)
-    if (fault !== undefined) this.#faults.set(object, { at, fault })
-    else if (known?.at === at) this.#faults.delete(object)
+    const known = this.#faultsByObject.get(object)
+    if (fault !== undefined) this.#faultsByObject.set(object, { at, fault })
+    else if (known?.at === at) this.#faultsByObject.delete(object)
     if (fault !== undefined && !known)
       this.#broker.host.log.error({}, `${this.#bucket.url}/${object} ${fault}. Run: ternmq tier verify`)
   }
@@ -183,7 +183,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   }
 
   hurry(): void {
-    if (this.#failures > 0) return
+    if (this.#failedRoundCount > 0) return
     this.#roundRequestedMs = this.#broker.host.clock.monoMs()
     this.#isRoundRequested = true
     if (this.#timer) this.#scheduleRound(0)
@@ -197,12 +197,12 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   async fetchRest(): Promise<number> {
     const { store, tierState } = this.#broker
     const published = await readLatestManifest(this.#bucket, this.#latestManifest)
-    // Do not trust an empty bucket that was used before: an unmounted folder looks empty too.
+    // Reject an empty bucket that this group has used before, because it may only be an unmounted folder.
     if (!published && tierState.claim?.owners.length)
       throw new MqError('busy', `${this.#bucket.url} has no manifest, but this group has used a bucket`)
     const { end } = store.log
     const { snapshot, storeId } = published?.manifest ?? {}
-    // Ignore a snapshot with a shorter log: table changes reach a slave before later messages, so it has them all.
+    // Ignore a snapshot with a shorter log: a slave gets table changes before later messages, so it has them all.
     if (!snapshot || snapshot.isOutdated || storeId !== tierState.claim?.storeId || snapshot.log.end < end)
       return 0
     await new ArchiveCatchUp(this.#broker, this.#bucket, snapshot).fetch().catch((cause) => {
@@ -250,13 +250,11 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const url = `${this.#bucket.url}/${object}`
     if (this.#publisher?.sweeper.lost.has(object)) return [`${url} is missing`]
     if (this.#adopter.unread.has(object)) return [`${url} is missing, or has a damaged directory`]
-    const known = this.#faults.get(object)
+    const known = this.#faultsByObject.get(object)
     return known ? [`${url} ${known.fault}`] : []
   }
 
-  /**
-   * Whether to keep waiting for an operator to restore unreadable objects. Later, the store's own runs replace them.
-   */
+  /** Whether to keep waiting for an operator to restore unreadable objects, before local segments replace them. */
   #awaitsObjects(): boolean {
     const { clock, log } = this.#broker.host
     const { unread } = this.#adopter
@@ -272,7 +270,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       this.#timer = undefined
       this.#isRoundRequested = false
       void this.#serialized(() => this.#round()).then((pauseMs) =>
-        this.#scheduleRound(this.#isRoundRequested && this.#failures === 0 ? 0 : pauseMs),
+        this.#scheduleRound(this.#isRoundRequested && this.#failedRoundCount === 0 ? 0 : pauseMs),
       )
     })
   }
@@ -288,14 +286,14 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const { intervalMs } = this.#parts.settings
     try {
       const pauseMs = await (this.#broker.role.isSlave ? this.#replicaRound() : this.#ownerRound())
-      this.#failures = 0
+      this.#failedRoundCount = 0
       this.#reportProblem(undefined)
       return Math.min(pauseMs, intervalMs)
     } catch (error) {
       if (error instanceof SupersededError) this.#publisher = undefined
       if (error instanceof SupersededError || error instanceof StoreChangedError) return 0
       this.#reportProblem(messageOf(error))
-      return Math.min(SHORT_PAUSE_MS * 2 ** this.#failures++, intervalMs)
+      return Math.min(SHORT_PAUSE_MS * 2 ** this.#failedRoundCount++, intervalMs)
     }
   }
 
@@ -303,7 +301,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const { intervalMs } = this.#parts.settings
     this.#ownership.follow(this.#isSlave, this.#groupManifest)
     await this.#readAndAdopt()
-    // Poll sooner after local sorting, because the bucket's owner will soon upload the same range.
+    // Poll sooner after this store has written segments, because the bucket's owner will soon upload the same range.
     return this.#broker.host.clock.monoMs() - this.#roundRequestedMs < intervalMs
       ? SHORT_PAUSE_MS
       : intervalMs
@@ -312,16 +310,16 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   async #readAndAdopt({ splitsVolumes = false } = {}): Promise<void> {
     this.#latestManifest = await readLatestManifest(this.#bucket, this.#latestManifest)
     if (this.#latestManifest && this.#latestManifest.manifest.number >= this.#adopter.seenManifestNumber)
-      await this.#adopt(this.#latestManifest, splitsVolumes)
+      await this.#adoptHistory(this.#latestManifest, splitsVolumes)
   }
 
-  /** Adopts a manifest's history, and returns whether the store now has all of it. */
-  async #adopt(published: LoadedManifest, splitsVolumes = false): Promise<boolean> {
+  /** Adds the segments that a bucket manifest lists to the store, and returns whether the store now has them all. */
+  async #adoptHistory(published: LoadedManifest, splitsVolumes = false): Promise<boolean> {
     const { scope, store } = this.#broker
     const sharedEnd = this.#ownership.sharedEndWith(published)
     if (sharedEnd === undefined || scope.isClosed) return false
     this.#groupManifest = published
-    // Trigger sorting: until the store has sorted as far as the owner, it uses objects that the owner deletes.
+    // Make the store catch up with the owner's sorting, or it would keep using objects that the owner deletes.
     if (this.sortedEnd > store.log.minOffset) store.tierChanged()
     return this.#adopter.apply(published, sharedEnd, splitsVolumes)
   }
@@ -331,10 +329,10 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const publisher = this.#publisher ?? (await this.#claimBucket())
     await publisher.confirmOwnership()
     await publisher.sweep()
-    // Publish only after adopting all history, or the new list would lack segments that other replicas rely on.
-    const isCurrent = (await this.#adopt(publisher.published)) && !this.#awaitsObjects()
+    // Publish only once the store has all the bucket's segments, or the new list would lack some that others need.
+    const isCurrent = (await this.#adoptHistory(publisher.published)) && !this.#awaitsObjects()
     const hasMore = isCurrent && (await publisher.publishHistory())
-    await this.#adopt(publisher.published)
+    await this.#adoptHistory(publisher.published)
     if (hasMore) return 0
     if (publisher.isBehind) return SHORT_PAUSE_MS
     const beganMs = clock.monoMs()
@@ -344,7 +342,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     if ((beganMs >= dueMs() || lacksCommitMarkers) && (await publisher.publishSnapshot()))
       this.#lastSnapshotMs = beganMs
     this.#groupManifest = publisher.published
-    // Start the next round at once, because new history was waiting for this snapshot's transaction markers.
+    // Start the next round at once, because new segments were waiting for this snapshot's transaction markers.
     if (lacksCommitMarkers && !publisher.lacksCommitMarkers) return 0
     return Math.max(Math.ceil(dueMs() - clock.monoMs()), 0)
   }
@@ -354,7 +352,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     this.#ownership.lead()
     await this.#readAndAdopt()
     const claimed = await this.#ownership.claim(this.#latestManifest, this.#adopter.seenManifestNumber)
-    // Adopt everything again: segments that this store dropped as a replica may still be needed by the others.
+    // Import all the bucket's segments again, because other replicas may need some that this store has dropped.
     this.#adopter = new HistoryAdopter(broker.store, bucket)
     this.#publisher = new BucketPublisher({ ...this.#parts, broker, bucket, random: this.#random }, claimed)
     broker.store.tierChanged()
@@ -369,7 +367,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const { host, scope } = this.#broker
     if (scope.isClosed || problem === this.problem) return
     if (problem === undefined) host.log.info({}, 'tiered storage works again')
-    else if (this.problem === undefined || this.#failures % 60 === 0)
+    else if (this.problem === undefined || this.#failedRoundCount % 60 === 0)
       host.log.error({}, `tiered storage does not work: ${problem}`)
     this.problem = problem
   }

@@ -10,18 +10,18 @@ import type { HistoryEntry, LoadedManifest } from './format/tier-manifest.ts'
 import { historyUpTo } from './history/unfold.ts'
 
 const PARALLEL_READS = 16
-/** Key in the store's segment manifest, for the number of the last bucket manifest that changed it. */
+/** Key under which the store's segment manifest saves the number of the last bucket manifest applied to it. */
 export const SEEN_MANIFEST_KEY = 'tierManifest'
 
 type Found = Awaited<ReturnType<typeof readDirectory>> & { readonly entry: HistoryEntry }
 
 /** Adds the bucket's history segments to this store. Their runs replace those that the store sorted itself. */
 export class HistoryAdopter {
-  /** History objects whose directory could not be read, each with the time of the first failure. */
+  /** Bucket segments whose table of contents could not be read, each with the time of the first failure. */
   unread: ReadonlyMap<string, number> = new Map()
   readonly #store: MessageStore
   readonly #bucket: Bucket
-  /** Keys of the objects adopted so far. If the store no longer has one, its records have expired or were deleted. */
+  /** Keys of the bucket segments added so far, so that one which has since expired here is not added again. */
   #adoptedKeys = new Set<string>()
   #fullyAdoptedHistory: LoadedManifest['history'] | undefined
   #cachedMembers:
@@ -60,9 +60,9 @@ export class HistoryAdopter {
     const notes = { [SEEN_MANIFEST_KEY]: String(manifest.number) }
     const { cut, unknown } = await this.#recordObjectKeys(fresh, notes)
     const found = await this.#readDirectories(unknown)
-    // If a segment is unreadable, the store still needs the segments that it would have replaced.
+    // Count the import as incomplete if a segment is unreadable, so that the store keeps those it would replace.
     const isWhole = isComplete && found.length === unknown.length
-    // Restore runs that this store dropped early only with the complete history, or a queue could have a gap.
+    // Restore runs that this store dropped early only if all segments were read, or a queue could have a gap.
     if (isWhole) pushAll(found, await this.#readDirectories(cut))
     const objects = new Set(due.map(({ object }) => object))
     await this.#commit(found, { objects, isWhole, notes })
@@ -77,8 +77,8 @@ export class HistoryAdopter {
   }
 
   /**
-   * Returns the volume members before `end`. Cached: each costs a request, and a copying replica asks once per page of
-   * queues. Skips damaged volumes, whose records are copied instead.
+   * Returns the segments inside volumes that precede log offset `end`. Cached, because each costs a request and a
+   * copying replica asks often. Skips damaged volumes, whose records are copied from a replica instead.
    */
   async #membersBefore(history: LoadedManifest['history'], end: number): Promise<HistoryEntry[]> {
     if (this.#cachedMembers?.of === history && this.#cachedMembers.end === end)
@@ -92,7 +92,7 @@ export class HistoryAdopter {
     return members
   }
 
-  /** Reads segment directories. Skips lost objects, or a single one would keep all brokers from owning the bucket. */
+  /** Reads the segments' tables of contents. Skips lost objects, so that one loss does not block the bucket. */
   async #readDirectories(entries: readonly HistoryEntry[]): Promise<Found[]> {
     const found = await mapConcurrently(entries, PARALLEL_READS, async (entry) => {
       try {
@@ -105,7 +105,7 @@ export class HistoryAdopter {
     return found.flat()
   }
 
-  /** Adds the segments to the store and drops the replaced ones. `isWhole`: the store then has all history. */
+  /** Adds bucket segments to the store and drops those they replace. `isWhole`: no bucket segment is left out. */
   async #commit(
     found: readonly Found[],
     history: { objects: ReadonlySet<string>; isWhole: boolean; notes: Record<string, string> },

@@ -21,7 +21,7 @@ export interface ConnectionCaps {
   readonly memory?: MemoryLimits
 }
 
-/** The default limits, which an ordinary machine can handle. They also apply to loopback, for tests and proxies. */
+/** The default connection limits, which an ordinary machine can handle. Loopback clients are not exempt. */
 export const CONNECTION_CAPS: ConnectionCaps = {
   totalMax: 65_536,
   perAddressMax: 65_536,
@@ -39,7 +39,7 @@ export class ConnectionBudget {
   readonly buffers: Buffers
   /** The pool of output buffers. */
   readonly pool: BufferPool
-  /** The map of open connections of each server that has any. */
+  /** The open connections of the process: one map, by connection id, for each server that has any. */
   readonly served = new Set<ReadonlyMap<number, { readonly address: string; destroy(): void }>>()
   readonly #caps: ConnectionCaps
   readonly #clock: Clock
@@ -47,7 +47,7 @@ export class ConnectionBudget {
   #count = 0
   #lastId = 0
   #tokens: number
-  #filledMs: number
+  #tokensRefilledMs: number
 
   constructor(clock: Clock, caps: ConnectionCaps = CONNECTION_CAPS, buffers: Buffers = NEW_BUFFERS) {
     this.memory = new MemoryBudget(clock, caps.memory)
@@ -57,7 +57,7 @@ export class ConnectionBudget {
     this.#caps = caps
     this.#clock = clock
     this.#tokens = 2 * caps.perSecondMax
-    this.#filledMs = clock.monoMs()
+    this.#tokensRefilledMs = clock.monoMs()
   }
 
   get count(): number {
@@ -110,7 +110,10 @@ export class ConnectionBudget {
   #refillTokens(): void {
     const nowMs = this.#clock.monoMs()
     const { perSecondMax } = this.#caps
-    this.#tokens = Math.min(2 * perSecondMax, this.#tokens + ((nowMs - this.#filledMs) / 1000) * perSecondMax)
-    this.#filledMs = nowMs
+    this.#tokens = Math.min(
+      2 * perSecondMax,
+      this.#tokens + ((nowMs - this.#tokensRefilledMs) / 1000) * perSecondMax,
+    )
+    this.#tokensRefilledMs = nowMs
   }
 }

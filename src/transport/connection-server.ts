@@ -14,8 +14,8 @@ export const REQUEST_MS_MAX = 30_000
 
 const SWEEP_INTERVAL_MS = 5000
 
-/** Maximum time that `close` waits for responses to requests in flight. A synchronous flush takes milliseconds. */
-const RESPONSES_MS_MAX = 3000
+/** Maximum time that `close` waits for the responses to requests in flight, which usually take milliseconds. */
+const DRAIN_MS_MAX = 3000
 
 export interface ConnectionServerOptions<Served extends PeerConnection> {
   readonly clock: Clock
@@ -85,7 +85,7 @@ export class ConnectionServer<Served extends PeerConnection> {
     await this.finishAll()
   }
 
-  /** Closes the current connections as `close` does, but keeps accepting new ones. */
+  /** Gracefully closes the current connections, but keeps accepting new ones. */
   finishAll(): Promise<void> {
     return this.#finish([...this.connections.values()])
   }
@@ -93,7 +93,7 @@ export class ConnectionServer<Served extends PeerConnection> {
   async #finish(open: readonly Served[]): Promise<void> {
     for (const each of open) if (!this.#finishing.has(each)) this.#finishing.set(each, each.finish())
     await new Promise<void>((resolve) => {
-      const timer = this.#options.clock.after(RESPONSES_MS_MAX, resolve)
+      const timer = this.#options.clock.after(DRAIN_MS_MAX, resolve)
       void Promise.all(open.map((connection) => this.#finishing.get(connection))).then(() => {
         timer.cancel()
         resolve()

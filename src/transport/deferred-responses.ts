@@ -5,11 +5,11 @@ import type { MemoryAccount } from './memory-account.ts'
 export interface Responder {
   /** Whether the peer must read its output before it gets more. */
   isBackedUp(): boolean
-  /** Whether the connection is in `runNext`, or is handling a request. */
+  /** Whether the connection is currently building a deferred response or handling a request. */
   isWorking(): boolean
-  /** Makes the connection call `runNext` when it can. */
+  /** Asks the connection to build the next deferred response (`runNext`) as soon as it can. */
   wake(): void
-  /** Makes the connection call `onWritten` when all output is sent. */
+  /** Schedules the connection's output for sending, after which it calls `onWritten`. */
   markDirty(): void
 }
 
@@ -17,7 +17,7 @@ export interface Responder {
 export class DeferredResponses implements ResponseBackpressure {
   readonly #account: MemoryAccount
   readonly #responder: Responder
-  readonly #waiting: { readonly bytes: number; readonly retry: () => void }[] = []
+  readonly #waitingResponses: { readonly bytes: number; readonly retry: () => void }[] = []
   /** Whether a response has used the memory that the budget granted. */
   #isGrantUsed = false
 
@@ -27,7 +27,7 @@ export class DeferredResponses implements ResponseBackpressure {
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.length === 0
+    return this.#waitingResponses.length === 0
   }
 
   get isTight(): boolean {
@@ -36,21 +36,21 @@ export class DeferredResponses implements ResponseBackpressure {
 
   defers(bytes: number, retry: () => void): boolean {
     if (!this.#mustQueue() && this.#admits(bytes)) return false
-    this.#waiting.push({ bytes, retry })
+    this.#waitingResponses.push({ bytes, retry })
     this.#responder.wake()
     return true
   }
 
   /** Builds the first waiting response. @returns false if there is none, or it must still wait */
   runNext(): boolean {
-    const [first] = this.#waiting
+    const [first] = this.#waitingResponses
     if (!first || !this.#admits(first.bytes)) return false
-    this.#waiting.shift()
+    this.#waitingResponses.shift()
     first.retry()
     return true
   }
 
-  /** Called when the kernel has accepted all output. Returns the granted memory. */
+  /** Called when the kernel has accepted all output. Gives the granted memory back to the budget. */
   onWritten(): void {
     const { response } = this.#account
     if (response.grantedBytes === 0 || !(this.#isGrantUsed || this.isEmpty)) return
@@ -58,9 +58,9 @@ export class DeferredResponses implements ResponseBackpressure {
     response.releaseClaim()
   }
 
-  /** Retries each waiting response once before the connection ends, so that a stopping broker can refuse it. */
+  /** Retries each deferred response once before the connection ends, so that a stopping broker can send an error. */
   retryAll(): void {
-    for (const { retry } of this.#waiting.splice(0)) retry()
+    for (const { retry } of this.#waitingResponses.splice(0)) retry()
   }
 
   /** Whether a new response must queue behind the waiting ones. */

@@ -33,7 +33,7 @@ export class HeldConnection extends WrappedConnection {
     return this.#isClosed
   }
 
-  /** Gives the connection its owner. Like any connection, it calls no handler during this call. */
+  /** Sets the owner's event handlers and begins to deliver data. No handler is called synchronously. */
   override start(events: ConnectionEvents): void {
     if (!this.#isClosed) this.#events = events
     this.#clock.after(0, () => {

@@ -6,7 +6,7 @@ import { PeerConnection } from './peer-connection.ts'
 import type { PeerLink } from './peer-link.ts'
 
 /** The parser gets this many bytes at a time, which bounds the number of pipelined requests in memory. */
-const STEP_BYTES = 4096
+const PARSE_STEP_BYTES = 4096
 
 /** A body's memory as a multiple of its size: its chunks, their concatenation, its text, and the parsed value. */
 const BODY_COPY_COUNT = 4
@@ -25,7 +25,7 @@ export class HttpConnection extends PeerConnection {
   #headBytes = 0
   #bodyBytes = 0
   #wantsBody = false
-  /** The stated size of the body being read, or its limit if it outgrows that. Reading waits for this memory. */
+  /** Memory to reserve before the body is read: its declared size, or the size limit if the body turns out larger. */
   #expectedBytes = 0
   readonly #onResponded: (() => void)[] = []
   #serving: Promise<void> = Promise.resolve()
@@ -89,13 +89,13 @@ export class HttpConnection extends PeerConnection {
     this.countMemory(chunk.length)
   }
 
-  /** Feeds the parser. Parsing part of a request returns false, because true would restart the request's time limit. */
+  /** Feeds the HTTP parser. Returns false for a partial request, so that the request's time limit keeps running. */
   protected override handleNext(): boolean {
     while (this.#unparsed.length > 0) {
       if (this.isBackedUp()) return true
       if (this.input instanceof InputMemory && !this.input.admits(BODY_COPY_COUNT * this.#expectedBytes))
         return false
-      const step = this.#unparsed.subarray(0, STEP_BYTES)
+      const step = this.#unparsed.subarray(0, PARSE_STEP_BYTES)
       this.#unparsed = this.#unparsed.subarray(step.length)
       this.countMemory(-step.length)
       if (this.inFlightCount === 0) this.#headBytes += step.length

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../base/host.ts'
 
 const MIB = 1024 * 1024
 
-/** The limits without a memory limit for the process: only connection buffers are limited. */
+/** The default limits if the process has no memory limit. They restrict only connection buffers. */
 const DEFAULT_LIMITS: MemoryLimits = { bufferBytes: 128 * MIB }
 
 /** The fixed overhead: Node.js, the code, young objects, unused buffers, and buffers whose size no client controls. */
@@ -45,11 +45,11 @@ export function memoryLimitsOf(sizes: MemorySizes): Required<MemoryLimits> {
 /** A request or a message up to this size never waits for memory. */
 export const SMALL_ITEM_BYTES = 64 * 1024
 
-/** While claims wait, a peer is stalled if it transfers under 1/16 of its held memory in `STALLED_TICKS` ticks. */
-const TICK_MS = 250
+/** Interval of the check for stalled peers: those that transfer under 1/16 of their memory in `STALLED_TICKS`. */
+const STALL_CHECK_INTERVAL_MS = 250
 const STALLED_TICKS = 8
 
-/** A waiting claim lets smaller claims overtake it until they have got this many times the size difference. */
+/** Smaller memory claims may overtake a waiting one until they total this many times the difference in size. */
 const OVERTAKING_FACTOR = 64
 
 /** A connection, as the memory budget sees it. */
@@ -98,9 +98,9 @@ export class MemoryBudget {
   readonly #clock: Clock
   readonly #holders = new Set<MemoryHolder>()
   /** The waiting claims, sorted by rank. */
-  readonly #waiting: MemoryClaim[] = []
+  readonly #waitingClaims: MemoryClaim[] = []
   /** For each connection that waits for its peer: `movedBytes` at its last progress, and the ticks since then. */
-  #watched = new Map<MemoryHolder, { movedBytes: number; ticks: number }>()
+  #progressByHolder = new Map<MemoryHolder, { movedBytes: number; ticks: number }>()
   readonly #granted = new Set<MemoryClaim>()
   #grantedBytes = 0
   #everGrantedBytes = 0
@@ -117,7 +117,7 @@ export class MemoryBudget {
     return this.usedBytes * 4 > this.limitBytes
   }
 
-  /** Whether 7/8 of the limit is used, that is, half of the quarter reserved for small requests and responses. */
+  /** Whether at least 7/8 of the buffer memory limit is in use. */
   get isNearlyFull(): boolean {
     return this.usedBytes * 8 > this.limitBytes * 7
   }
@@ -128,13 +128,13 @@ export class MemoryBudget {
 
   remove(holder: MemoryHolder): void {
     this.#holders.delete(holder)
-    this.#watched.delete(holder)
+    this.#progressByHolder.delete(holder)
   }
 
   /** Counts memory that was allocated. A negative number counts memory that was freed. */
   count(bytes: number): void {
     this.usedBytes += bytes
-    if (bytes < 0 && this.#waiting.length > 0) this.#schedule()
+    if (bytes < 0 && this.#waitingClaims.length > 0) this.#schedule()
   }
 
   /** Asks for memory, which is granted now or later. The claim must be passed to `release`. */
@@ -142,12 +142,12 @@ export class MemoryBudget {
     const bytes = Math.min(wantedBytes, this.limitBytes / 2)
     const rank = this.#everGrantedBytes + OVERTAKING_FACTOR * bytes
     const claim = { holder, bytes, rank, isGranted: false, onGranted }
-    const index = this.#waiting.findLastIndex((other) => other.rank <= rank) + 1
+    const index = this.#waitingClaims.findLastIndex((other) => other.rank <= rank) + 1
     if (index === 0 && this.#fits(bytes)) this.#grant(claim)
     else {
-      this.#waiting.splice(index, 0, claim)
+      this.#waitingClaims.splice(index, 0, claim)
       this.waitedCount++
-      this.#timer ??= this.#clock.after(TICK_MS, this.#tick)
+      this.#timer ??= this.#clock.after(STALL_CHECK_INTERVAL_MS, this.#closeStalled)
       this.#schedule()
     }
     return claim
@@ -155,12 +155,12 @@ export class MemoryBudget {
 
   release(claim: MemoryClaim): void {
     if (this.#granted.delete(claim)) this.#grantedBytes -= claim.bytes
-    else this.#waiting.splice(this.#waiting.indexOf(claim), 1)
-    if (this.#waiting.length > 0) this.#schedule()
+    else this.#waitingClaims.splice(this.#waitingClaims.indexOf(claim), 1)
+    if (this.#waitingClaims.length > 0) this.#schedule()
     else this.#stopWatching()
   }
 
-  /** Closes connections if the limit is exceeded, largest first. Granted memory is left out, as it is soon free. */
+  /** Closes the largest connections while the limit is exceeded. Ignores granted memory, which is soon released. */
   enforce(): void {
     if (this.usedBytes <= this.limitBytes) return
     const weightOf = ({ grantedBytes, heldBytes }: MemoryHolder): number => heldBytes - grantedBytes
@@ -186,7 +186,8 @@ export class MemoryBudget {
   #isDeadlocked(): boolean {
     if (this.#grantedBytes > 0) return false
     let othersBytes = this.usedBytes
-    for (const { heldBytes } of new Set(this.#waiting.map(({ holder }) => holder))) othersBytes -= heldBytes
+    for (const { heldBytes } of new Set(this.#waitingClaims.map(({ holder }) => holder)))
+      othersBytes -= heldBytes
     return othersBytes * 8 <= this.limitBytes
   }
 
@@ -195,7 +196,7 @@ export class MemoryBudget {
     this.#granted.add(claim)
     this.#grantedBytes += claim.bytes
     this.#everGrantedBytes += claim.bytes
-    this.#watched.delete(claim.holder)
+    this.#progressByHolder.delete(claim.holder)
   }
 
   #evict(holder: MemoryHolder): void {
@@ -211,9 +212,9 @@ export class MemoryBudget {
 
   readonly #grantWaiting = (): void => {
     this.#isScheduled = false
-    for (let claim = this.#waiting[0]; claim; claim = this.#waiting[0]) {
+    for (let claim = this.#waitingClaims[0]; claim; claim = this.#waitingClaims[0]) {
       if (!this.#fits(claim.bytes) && !this.#isDeadlocked()) return
-      this.#waiting.shift()
+      this.#waitingClaims.shift()
       this.#grant(claim)
       claim.onGranted()
     }
@@ -223,13 +224,13 @@ export class MemoryBudget {
   #stopWatching(): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    if (this.#watched.size > 0) this.#watched.clear()
+    if (this.#progressByHolder.size > 0) this.#progressByHolder.clear()
   }
 
   /** Closes stalled connections. It counts ticks, not time, so a pause of this process makes no peer look stalled. */
-  readonly #tick = (): void => {
-    this.#timer = this.#clock.after(TICK_MS, this.#tick)
-    let wantedBytes = this.#waiting.reduce((sum, { bytes }) => sum + bytes, 0)
+  readonly #closeStalled = (): void => {
+    this.#timer = this.#clock.after(STALL_CHECK_INTERVAL_MS, this.#closeStalled)
+    let wantedBytes = this.#waitingClaims.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const holder of this.#findStalled().sort((one, other) => other.heldBytes - one.heldBytes)) {
       if (wantedBytes <= 0) return
       wantedBytes -= holder.heldBytes
@@ -238,15 +239,20 @@ export class MemoryBudget {
   }
 
   #findStalled(): MemoryHolder[] {
-    const before = this.#watched
-    this.#watched = new Map()
+    const before = this.#progressByHolder
+    this.#progressByHolder = new Map()
     for (const holder of this.#holders) {
       if (holder.heldBytes === 0 || !holder.waitsForPeer) continue
       const { movedBytes, heldBytes } = holder
       const last = before.get(holder)
       const isStill = last && movedBytes - last.movedBytes < heldBytes / 16
-      this.#watched.set(holder, isStill ? { ...last, ticks: last.ticks + 1 } : { movedBytes, ticks: 0 })
+      this.#progressByHolder.set(
+        holder,
+        isStill ? { ...last, ticks: last.ticks + 1 } : { movedBytes, ticks: 0 },
+      )
     }
-    return [...this.#watched].filter(([, { ticks }]) => ticks >= STALLED_TICKS).map(([holder]) => holder)
+    return [...this.#progressByHolder]
+      .filter(([, { ticks }]) => ticks >= STALLED_TICKS)
+      .map(([holder]) => holder)
   }
 }

@@ -1,14 +1,14 @@
 import type { Buffers } from '../base/buffers.ts'
 import { clearList } from '../base/clear-list.ts'
 import type { Connection } from '../base/host.ts'
-import { LARGE_BUFFER_BYTES, SMALL_BYTES, WIDE_BYTES } from './buffer-pool.ts'
+import { HUGE_BUFFER_BYTES, LARGE_BUFFER_BYTES, SMALL_BUFFER_BYTES } from './buffer-pool.ts'
 
-/** Smaller writes are copied into the output buffer, which is cheaper than a separate write. */
+/** Minimum size of a write that is sent without copying. For smaller ones, a copy is cheaper than an extra write. */
 export const UNCOPIED_BYTES_MIN = 128 * 1024
 
 interface OutputPart {
   readonly bytes: Buffer
-  /** The pooled buffer to release once the kernel has accepted this part. Undefined for uncopied bytes. */
+  /** The pooled buffer to release once the kernel has accepted this part. Undefined for the caller's own memory. */
   readonly buffer: Buffer | undefined
 }
 
@@ -28,7 +28,7 @@ export class Output implements Buffers {
   /** Sent parts that the kernel has not accepted yet. */
   readonly #unsent: OutputPart[] = []
   #unsentBytes = 0
-  /** The number of parts in `#completedParts` and `#unsent` that come from `appendUncopied`. */
+  /** Number of queued output parts that point to the caller's memory (`appendUncopied`) instead of a copy. */
   #uncopiedCount = 0
 
   constructor(pool: Buffers) {
@@ -49,7 +49,7 @@ export class Output implements Buffers {
   reserve(bytes: number): void {
     const { at, buffer } = this
     if (at + bytes <= buffer.length) return
-    if (buffer.length === SMALL_BYTES && at + bytes <= LARGE_BUFFER_BYTES) {
+    if (buffer.length === SMALL_BUFFER_BYTES && at + bytes <= LARGE_BUFFER_BYTES) {
       // Move to a large buffer, because copying a few bytes is cheaper than a second write.
       this.buffer = this.#pool.take(LARGE_BUFFER_BYTES)
       buffer.copy(this.buffer, 0, 0, at)
@@ -57,8 +57,10 @@ export class Output implements Buffers {
       return
     }
     this.#endBuffer()
-    // After a full large buffer, several more responses usually follow. A wide buffer sends them in one write.
-    this.buffer = this.#pool.take(buffer.length < LARGE_BUFFER_BYTES ? bytes : Math.max(bytes, WIDE_BYTES))
+    // If a large buffer has filled up, more responses usually follow, so take a huge one to send them in one write.
+    this.buffer = this.#pool.take(
+      buffer.length < LARGE_BUFFER_BYTES ? bytes : Math.max(bytes, HUGE_BUFFER_BYTES),
+    )
   }
 
   append(bytes: Buffer, from = 0, end: number = bytes.length): void {
@@ -66,7 +68,7 @@ export class Output implements Buffers {
     this.at += bytes.copy(this.buffer, this.at, from, end)
   }
 
-  /** Returns memory in which the caller prepares bytes for `appendUncopied`. */
+  /** Lends a buffer in which the caller builds bytes to send without a copy (`appendUncopied`). */
   take(bytes: number): Buffer {
     return this.#pool.take(bytes)
   }

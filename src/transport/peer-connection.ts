@@ -13,14 +13,14 @@ import { Output } from './output.ts'
 import type { PeerLink } from './peer-link.ts'
 import type { TurnTimeBudget } from './turn-time-budget.ts'
 
-/** The clock is read after this many steps. A request counts as one step, and so do 4 KiB of input or output. */
-const STEPS_PER_READING = 16
+/** The time budget is checked after this many steps. One request, or 4 KiB of input or output, is one step. */
+const STEPS_PER_TIME_CHECK = 16
 const STEP_BYTES_SHIFT = 12
 
-/** How far a connection may exceed its time slice before the first regular clock reading. */
+/** How far a connection may overrun its time slice during its first few requests before it must yield. */
 const OVERRUN_MS_MAX = 1
 
-/** Received chunks of up to this size may use a turn's reserve time. */
+/** Input chunks up to this size may use the extra time that each turn reserves for lightly loaded connections. */
 const RESERVE_CHUNK_BYTES_MAX = 2048
 
 /** The assumed send rate, to estimate in advance how long the output takes at the end of the turn. */
@@ -55,7 +55,7 @@ export abstract class PeerConnection implements WaitingPeer {
   #newOwnerEvents: ConnectionEvents | undefined
   #inFlight = 0
   #inFlightBytes = 0
-  #isNew = true
+  #isFirstChunk = true
   #isDirty = false
   /** Whether the unread output includes a write that alone exceeds `unreadBytesMax`. */
   #hasLargeWrite = false
@@ -63,19 +63,19 @@ export abstract class PeerConnection implements WaitingPeer {
   #isWorking = false
   /** The number of running `exclusive` requests, which later requests must not overtake. */
   #exclusiveCount = 0
-  /** The deferred close, if the socket closed during an `exclusive` request or `outlastsSocket` returned true. */
+  /** The close handling that is postponed because requests were still running or waiting when the socket closed. */
   #closeLater: (() => void) | undefined
-  /** Whether the connection waits for a time slice. `#hasHadTime`: whether it had one since data last arrived. */
+  /** Whether the connection waits for its next time slice. */
   #isWaitingForTime = false
   #hasHadTime = false
   #steps = 0
   /** The total bytes received from the socket or written to it. */
   #transferredBytes = 0
-  /** The output bytes that the socket has copied. `#retainedBytes` are the request bytes that handlers keep. */
+  /** Number of unsent output bytes that the socket has copied into its own memory. */
   #copiedBytes = 0
   #retainedBytes = 0
   #isDestroyed = false
-  /** Set after `finish`. Called when all requests in flight have responses, or the connection is closed. */
+  /** Callback of a graceful close. Called when all requests in flight have responses, or the connection is closed. */
   #onFinished: (() => void) | undefined
   #isClosed = false
   #requestBeganMs = 0
@@ -118,7 +118,7 @@ export abstract class PeerConnection implements WaitingPeer {
   /** Copies the remaining received bytes, because reading pauses. Not needed if `received` makes copies. */
   protected copyUnhandledInput(): void {}
 
-  /** Whether `handleNext` leaves received bytes unhandled. Reading then pauses until `handleMore`. */
+  /** Whether the protocol cannot handle more input for now. Reading then pauses until `handleMore` is called. */
   protected get isStalled(): boolean {
     return false
   }
@@ -126,7 +126,7 @@ export abstract class PeerConnection implements WaitingPeer {
   /** Releases the buffers from `input`, because no more requests are handled. */
   protected releaseInputBuffers(): void {}
 
-  /** Called when the socket has closed. @returns whether received requests still wait. Call `destroy` after them */
+  /** Called when the socket has closed. @returns true to handle the received requests first, then call `destroy` */
   protected outlastsSocket(): boolean {
     return false
   }
@@ -173,7 +173,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#inFlight++
   }
 
-  /** Whether later requests wait for an `exclusive` request. */
+  /** Whether a request is running that later requests must wait for (`exclusive`). */
   protected get isHeldBack(): boolean {
     return this.#exclusiveCount > 0
   }
@@ -197,12 +197,12 @@ export abstract class PeerConnection implements WaitingPeer {
     if (this.#inFlight > 0) this.#inFlightBytes += bytes
   }
 
-  /** Called for a request that may take long, whatever its size, so that the clock is checked next. */
+  /** Makes the time budget be checked right after this request, which may take long whatever its size. */
   countSlowRequest(): void {
-    this.#steps += STEPS_PER_READING
+    this.#steps += STEPS_PER_TIME_CHECK
   }
 
-  /** Counts the memory of a waiting request's copy. A negative number counts its release. */
+  /** Charges the copy of a waiting request to the memory budget. A negative number releases it. */
   countRetained(bytes: number): void {
     this.#retainedBytes += bytes
     this.#account?.count(bytes)
@@ -219,7 +219,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#account?.count(bytes)
   }
 
-  /** Returns the heap account for state that outlasts its request, such as a consumer. It ends with the connection. */
+  /** Returns the heap memory account for client state, such as a consumer. It is released with the connection. */
   chargeOf(kind: MemoryKind): ConnectionCharge {
     return this.#account?.chargeOf(kind) ?? new ConnectionCharge(new HeapBudget(), kind)
   }
@@ -228,7 +228,7 @@ export abstract class PeerConnection implements WaitingPeer {
   protected handleMore(): void {
     if (this.#isWorking || this.#isWaitingForTime || this.#hasStoppedHandling()) return
     if (this.#isPaused) this.wake()
-    else this.#work(this.#timeBudget?.leftMs ?? Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
+    else this.#handlePending(this.#timeBudget?.leftMs ?? Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
   }
 
   /** Called when a request that was reported with `onWaitStart` has its response. */
@@ -255,7 +255,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#parts.turn.addWrite(this.#flush)
   }
 
-  /** Sends `output` at once if memory is nearly full. The caller must allow that, and must still call `markDirty`. */
+  /** Sends `output` now if memory is nearly full. Call it only where sending is safe, and still call `markDirty`. */
   protected sendIfNearlyFull(): void {
     if (!this.#account?.budget.isNearlyFull || this.#isClosed) return
     this.#transferredBytes += this.output.bytes
@@ -307,12 +307,12 @@ export abstract class PeerConnection implements WaitingPeer {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#isNew && beginsWithProxyHeader(chunk)) {
+    if (this.#isFirstChunk && beginsWithProxyHeader(chunk)) {
       this.#parts.log.warn({ peer: this.address }, UNEXPECTED_PROXY_HEADER)
       this.destroy()
       return
     }
-    this.#isNew = false
+    this.#isFirstChunk = false
     const nowMs = this.#parts.clock.monoMs()
     this.lastActiveMs = nowMs
     if (this.partialRequestBytes === 0) this.#requestBeganMs = nowMs
@@ -320,11 +320,11 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#hasHadTime = false
     this.received(chunk)
     const allowedMs = this.#allowedMs(chunk)
-    if (allowedMs > 0 || chunk.length > RESERVE_CHUNK_BYTES_MAX) this.#work(allowedMs, nowMs)
-    else this.#work(this.#timeBudget?.reserveMs ?? 0, nowMs, true)
+    if (allowedMs > 0 || chunk.length > RESERVE_CHUNK_BYTES_MAX) this.#handlePending(allowedMs, nowMs)
+    else this.#handlePending(this.#timeBudget?.reserveMs ?? 0, nowMs, true)
   }
 
-  /** The time allowed for a chunk. Unlimited for a large one if memory is low, to avoid closing connections. */
+  /** Time allowed for handling a chunk. Unlimited for a large one if memory is low, as keeping it costs memory. */
   #allowedMs(chunk: Buffer): number {
     const isUrgent = chunk.length > SMALL_ITEM_BYTES && this.#account?.budget.isNearlyFull
     return this.#timeBudget && !isUrgent ? this.#timeBudget.leftMs : Number.POSITIVE_INFINITY
@@ -345,13 +345,13 @@ export abstract class PeerConnection implements WaitingPeer {
     }
     if (this.unsentBytes === 0) this.room?.onWritten()
     this.wake()
-    this.#callWritten()
+    this.#runWrittenCallbacks()
   }
 
   /** Builds deferred responses and handles requests, until input, time or memory runs out. */
-  #work(allowedMs: number, beganMs: number, isReserve = false): void {
+  #handlePending(allowedMs: number, beganMs: number, isReserve = false): void {
     const { clock, log } = this.#parts
-    const sendingMs = this.#sendingMs()
+    const sendingMs = this.#estimatedSendMs()
     this.#isWorking = true
     try {
       const outcome = allowedMs > 0 ? this.#handleUntil(beganMs + sendingMs + allowedMs) : 'late'
@@ -370,7 +370,10 @@ export abstract class PeerConnection implements WaitingPeer {
     }
     this.#isWorking = false
     if (this.#isClosed || this.#isDestroyed) this.releaseInputBuffers()
-    this.#timeBudget?.spend(clock.monoMs() - beganMs + Math.max(this.#sendingMs() - sendingMs, 0), isReserve)
+    this.#timeBudget?.spend(
+      clock.monoMs() - beganMs + Math.max(this.#estimatedSendMs() - sendingMs, 0),
+      isReserve,
+    )
     this.#account?.budget.enforce()
   }
 
@@ -378,10 +381,10 @@ export abstract class PeerConnection implements WaitingPeer {
     const request = this.#account?.request
     // A request with granted memory skips backpressure, because others may be waiting for that memory.
     let isGranted = request !== undefined && request.grantedBytes > 0
-    // Output from before this call does not count as its work.
+    // Start the step count below zero, so that output from before this call is not charged to this time slice.
     this.#steps = -(this.output.bytes >> STEP_BYTES_SHIFT)
     for (let count = 0; !this.#hasStoppedHandling() && this.#exclusiveCount === 0; count++) {
-      if (count > 0 && count < STEPS_PER_READING && this.#hasOverrunEarly(count, endMs)) return 'late'
+      if (count > 0 && count < STEPS_PER_TIME_CHECK && this.#hasOverrunEarly(count, endMs)) return 'late'
       if (this.#isOutOfTime(endMs)) return 'late'
       const outcome = isGranted ? this.#handleOne() : this.#step()
       if (outcome) return outcome
@@ -390,7 +393,7 @@ export abstract class PeerConnection implements WaitingPeer {
     return 'full'
   }
 
-  /** Checks the clock after 1, 2, 4 and 8 requests, as one can take milliseconds (a send to thousands of queues). */
+  /** Whether the time slice is overrun. Checked after 1, 2, 4 and 8 requests, because one can take milliseconds. */
   #hasOverrunEarly(count: number, endMs: number): boolean {
     if ((count & (count - 1)) !== 0 || !this.#timeBudget || this.partialRequestBytes === 0) return false
     const isLate = this.#parts.clock.monoMs() >= endMs + OVERRUN_MS_MAX
@@ -400,16 +403,16 @@ export abstract class PeerConnection implements WaitingPeer {
 
   #isOutOfTime(endMs: number): boolean {
     const outputSteps = this.output.bytes >> STEP_BYTES_SHIFT
-    if (this.#steps++ + outputSteps < STEPS_PER_READING || !this.#timeBudget) return false
+    if (this.#steps++ + outputSteps < STEPS_PER_TIME_CHECK || !this.#timeBudget) return false
     this.#steps = -outputSteps
     this.#hasHadTime = true
-    return this.#parts.clock.monoMs() + this.#sendingMs() >= endMs
+    return this.#parts.clock.monoMs() + this.#estimatedSendMs() >= endMs
   }
 
   /** Handles one deferred response or request. @returns why nothing was done; undefined if something was */
   #step(): 'done' | 'full' | undefined {
     if (this.room?.isEmpty !== false) return this.#isAtLimit() ? 'full' : this.#handleOne()
-    this.#steps += STEPS_PER_READING / 4
+    this.#steps += STEPS_PER_TIME_CHECK / 4
     return this.room.runNext() ? undefined : 'full'
   }
 
@@ -420,7 +423,7 @@ export abstract class PeerConnection implements WaitingPeer {
     return undefined
   }
 
-  #sendingMs(): number {
+  #estimatedSendMs(): number {
     return this.output.bytes / SENT_BYTES_PER_MS
   }
 
@@ -466,23 +469,23 @@ export abstract class PeerConnection implements WaitingPeer {
     const isHeldUp = (isBusy && this.room?.isEmpty !== false) || this.isBackedUp(unreadBytesMax / 2)
     if (isHeldUp && !this.#account?.request.grantedBytes) return
     if (this.#timeBudget) this.#waitForTime()
-    else this.#continue(Number.POSITIVE_INFINITY)
+    else this.#resumeWithTimeSlice(Number.POSITIVE_INFINITY)
   }
 
   #waitForTime(): void {
     if (this.#isWaitingForTime) return
     this.#isWaitingForTime = true
-    this.#timeBudget?.wait(this.#continue, this.#hasHadTime)
+    this.#timeBudget?.wait(this.#resumeWithTimeSlice, this.#hasHadTime)
   }
 
-  readonly #continue = (allowedMs: number): void => {
+  readonly #resumeWithTimeSlice = (allowedMs: number): void => {
     this.#isWaitingForTime = false
     if (this.#hasStoppedHandling()) return
     const wasPaused = this.#isPaused
     const nowMs = this.#parts.clock.monoMs()
     // A pause between two requests does not count against the peer's time limit.
     if (this.partialRequestBytes === 0) this.#requestBeganMs = nowMs
-    this.#work(allowedMs, nowMs)
+    this.#handlePending(allowedMs, nowMs)
     if (wasPaused && !this.#isPaused) this.#connection.resume()
   }
 
@@ -501,7 +504,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#isDirty = false
     if (this.#isClosed) {
       this.output.discard()
-      this.#callWritten()
+      this.#runWrittenCallbacks()
       return
     }
     const { clock, limits, log } = this.#parts
@@ -518,12 +521,12 @@ export abstract class PeerConnection implements WaitingPeer {
       )
       this.destroy()
     }
-    // The socket does not call `drained` if the kernel accepts everything at once.
+    // Call the drain handler here, because the socket sends no drain event if the kernel accepts all at once.
     this.#onDrained()
     this.#account?.budget.enforce()
   }
 
-  #callWritten(): void {
+  #runWrittenCallbacks(): void {
     if (this.#writtenCallbacks.length === 0 || (!this.#isClosed && this.unsentBytes > 0)) return
     const callbacks = this.#writtenCallbacks
     this.#writtenCallbacks = []
@@ -534,7 +537,7 @@ export abstract class PeerConnection implements WaitingPeer {
     if (this.#isClosed) return
     // Handle the waiting requests first, because a peer may close right after its last one-way request.
     if ((this.#isWaitingForTime || this.#closeLater) && !error)
-      this.#work(Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
+      this.#handlePending(Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
     if (
       (this.#exclusiveCount > 0 && !this.#newOwnerEvents) ||
       (!this.#isDestroyed && this.outlastsSocket())
@@ -547,12 +550,12 @@ export abstract class PeerConnection implements WaitingPeer {
     if (!this.#isWorking) this.releaseInputBuffers()
     this.output.discard()
     this.closed(error)
-    this.#callWritten()
+    this.#runWrittenCallbacks()
     this.#onFinished?.()
     this.#parts.onClosed()
   }
 
-  /** The callbacks for the socket, memory account and deferred responses. Closures would cost more memory. */
+  /** The callbacks for the socket, memory account and deferred responses. A class uses less memory than closures. */
   static readonly #Hooks = class {
     readonly #peer: PeerConnection
 

@@ -7,7 +7,7 @@ import type { ConnectionBudget } from './connection-budget.ts'
 export interface PeerLimits {
   /** Reading pauses at this many requests in flight. Long polls do not count. */
   readonly inFlightMax: number
-  /** Reading pauses when requests that arrived behind others in flight exceed this size, until none is in flight. */
+  /** Reading pauses when pipelined requests in flight exceed this total size, and resumes when all are answered. */
   readonly inFlightBytesMax: number
   /**
    * Reading pauses when this many bytes of output are not read by the peer. At twice as many, the

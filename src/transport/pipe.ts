@@ -49,7 +49,7 @@ class PipeEnd extends PeerConnection {
   readonly #isServer: boolean
   #waitsForOther = false
 
-  /** @param client the client's end; undefined to create that end, which the server's end must follow at once */
+  /** @param client undefined for the client's end of the pipe; for the server's end, the client's end just created */
   constructor(link: PeerLink, client: PipeEnd | undefined) {
     super(link)
     this.#isServer = client !== undefined
@@ -67,7 +67,7 @@ class PipeEnd extends PeerConnection {
     return true
   }
 
-  /** The server side never counts as stalled, because the server may let a large request wait for its own memory. */
+  /** Only the client side can count as stalled, because the server may delay reading until it has memory. */
   protected override waitsForPeer(): boolean {
     return !this.#isServer && super.waitsForPeer()
   }

@@ -3,14 +3,14 @@ import type { Clock } from '../base/host.ts'
 /** The time for handling requests in one turn. Storing their messages and sending responses takes about as long. */
 export const REQUESTS_MS_MAX = 6
 
-/** Additional time for connections that have sent little, so that they need not wait for busy ones. */
+/** Extra time per turn for connections that have sent little, so that they need not wait for busy ones. */
 const RESERVE_MS = 1
 
 /** The first time slice of a waiting connection. Later slices are `SLICE_MS`. */
 const FIRST_SLICE_MS = 0.1
 const SLICE_MS = 1
 
-/** Less spent time than this carries over to the next turn, so that a quiet turn needs no end-of-turn callback. */
+/** A turn that used less time than this adds it to the next turn, which saves an end-of-turn callback to reset it. */
 const CARRY_OVER_MS = 1
 
 /** Deferred work. It stops after about `allowedMs`, and reports the time that it used with `spend`. */
@@ -39,7 +39,7 @@ export class TurnTimeBudget {
     return this.#isBehind ? 0 : REQUESTS_MS_MAX - this.#spentMs
   }
 
-  /** The reserve time that is left, for one or two small requests. */
+  /** What is left of this turn's extra time for connections with only one or two small requests. */
   get reserveMs(): number {
     return RESERVE_MS - this.#reserveSpentMs
   }

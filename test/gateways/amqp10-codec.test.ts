@@ -93,7 +93,7 @@ const MESSAGES = BODIES.map((body) => codec.encode({ ...KEPT, ...CHANGED, body }
 function stored(bytes: Buffer): QueueMessage {
   return new IncomingMessage(DISPATCH.destination, {
     checkedAddress: (address) => address,
-    note: () => undefined,
+    logIgnored: () => undefined,
     verifyUserId: () => true,
     admitBytelessItems: () => undefined,
   }).read(new Reader(bytes), 0).message

@@ -22,7 +22,7 @@ function errorKindOf(error: unknown): ErrorKind {
   return FALSE_PERMISSION_ERRORS.find(([text]) => text.test(error.message))?.[1] ?? error.kind
 }
 
-/** Describes an error of `callOf` or `callVerb`, without the hints that only a terminal can follow. */
+/** Describes the error of an admin call for an API client, without the hints meant for command-line users. */
 export function callErrorOf(error: unknown, call?: Call): CallError {
   return {
     kind: errorKindOf(error),

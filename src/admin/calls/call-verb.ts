@@ -56,7 +56,7 @@ export interface CallResult {
   readonly failure?: string
   /** In a preview: the value to pass as `confirm` to make the change. */
   readonly confirm?: string
-  /** In a preview: the state before the change, if the command has no preview of its own. */
+  /** In a preview of a change: the current state of what it would modify, unless the command has its own dry run. */
   readonly present?: PresentState
   readonly command: string
 }
@@ -77,7 +77,7 @@ export async function callVerb(call: Call, context: CallContext): Promise<CallRe
   }
   try {
     await checkAddresses(call, verbContext)
-    const content = await runForContent(call, verbContext, collected)
+    const content = await runOrPreview(call, verbContext, collected)
     const present = call.isPreview ? await presentStateOf(call, rowsOf) : undefined
     const { rows, notes, warnings } = collected
     return {
@@ -95,7 +95,7 @@ export async function callVerb(call: Call, context: CallContext): Promise<CallRe
   }
 }
 
-async function runForContent(
+async function runOrPreview(
   call: Call,
   context: VerbContext,
   collected: OutputCollector,

@@ -4,7 +4,7 @@ import type { ApiSpec, PresentStateQuery } from '../verb-specs.ts'
 
 /** An admin command that is available through the HTTP API and MCP. */
 export interface ApiVerb extends Omit<ApiSpec, 'without' | 'present'> {
-  /** The command name as typed on the command line: `topic create`, `tail`. */
+  /** The command name as typed on the command line, such as `topic create` or `tail`. */
   readonly words: string
   readonly verb: Verb
   /** The accepted options: the command's own, plus `preview` and `confirm` if it changes something. */

@@ -10,7 +10,7 @@ import { StyledText, show } from './screen.ts'
 interface PrintOptions {
   readonly isJson: boolean
   readonly environment: CliEnvironment
-  /** Sentence for a table without rows. */
+  /** The sentence to print if the result table has no rows. */
   readonly empty?: string | undefined
   /** Whether to print JSON on one line, because the command has already streamed other JSON lines. */
   readonly isLine?: boolean
@@ -28,7 +28,7 @@ export function printOutput(
   }
 }
 
-/** Joins lines. Line breaks inside of them become escapes. */
+/** Joins output lines into one text. A line break inside a line is escaped. */
 export function linesText(lines: Lines): string {
   return [lines].flat().map(terminalText).join('\n')
 }
@@ -42,7 +42,7 @@ function jsonOf(output: Output): unknown {
 
 function textOf(output: Output, environment: CliEnvironment, empty: string): string {
   if (output.kind === 'done') return linesText(output.text)
-  if (output.kind === 'check') return checkText(output, environment)
+  if (output.kind === 'check') return checkResultText(output, environment)
   if (output.kind === 'record') return recordText(displayed(output.record), environment)
   const rows = output.rows.map(displayed)
   const body =
@@ -51,7 +51,7 @@ function textOf(output: Output, environment: CliEnvironment, empty: string): str
   return note === '' ? body : `${body}\n${proseText(note, environment)}`
 }
 
-function checkText(
+function checkResultText(
   { state, text, figures }: Output & { kind: 'check' },
   environment: CliEnvironment,
 ): string {

@@ -163,7 +163,7 @@ function addVerb(
   }
   for (const option of sharedOptions()) command.addOption(option)
   command.showHelpAfterError(`(${usageOf(parent, command)}. See --help.)`)
-  // A command that only prints alternatives must accept any mqadmin arguments.
+  // A local command without options only prints what to use instead, so let it accept any arguments.
   if (verb.isLocal && Object.keys(verb.options).length === 0)
     command.allowExcessArguments().allowUnknownOption()
   if (verb.destroys) command.option('--yes', 'do not ask for confirmation')

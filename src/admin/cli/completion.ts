@@ -3,7 +3,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Verb } from '../verb.ts'
 import { mqadminEntries } from './mqadmin.ts'
 
-const shells: Readonly<Record<string, (places: readonly CompletionNode[]) => string>> = {
+const SCRIPT_BY_SHELL: Readonly<Record<string, (places: readonly CompletionNode[]) => string>> = {
   bash: bashScript,
   zsh: zshScript,
   fish: fishScript,
@@ -14,11 +14,11 @@ const shells: Readonly<Record<string, (places: readonly CompletionNode[]) => str
  * @throws MqError invalidParameter for an unknown shell
  */
 export function completionScript(program: Command, shell: string, verbs: readonly Verb[]): string {
-  const script = shells[shell]
+  const script = SCRIPT_BY_SHELL[shell]
   if (script) return script(completionNodesOf(program, verbs))
   throw new MqError(
     'invalidParameter',
-    `shell must be one of ${Object.keys(shells).join(', ')}, got "${shell}"`,
+    `shell must be one of ${Object.keys(SCRIPT_BY_SHELL).join(', ')}, got "${shell}"`,
   )
 }
 
@@ -36,7 +36,7 @@ interface CompletionNode {
   readonly takesPath: boolean
 }
 
-const PATH_ARGUMENTS: ReadonlySet<string> = new Set(['file', 'dir', 'target'])
+const PATH_ARGUMENT_NAMES: ReadonlySet<string> = new Set(['file', 'dir', 'target'])
 
 /** The shell command that prints the names of the saved cluster contexts. */
 const LIST_CONTEXTS_COMMAND = 'ternmq context list --names 2>/dev/null'
@@ -59,7 +59,7 @@ function completionNodesOf(program: Command, verbs: readonly Verb[]): Completion
           ? [option.long, option.short].flatMap((flag) => (flag ? [[flag, valuesOf(option)] as const] : []))
           : [],
       ),
-      takesPath: command.registeredArguments.some((each) => PATH_ARGUMENTS.has(each.name())),
+      takesPath: command.registeredArguments.some((each) => PATH_ARGUMENT_NAMES.has(each.name())),
     })
     for (const each of command.commands) visit(each, path === '' ? each.name() : `${path} ${each.name()}`)
   }
@@ -167,7 +167,7 @@ ${lines.join('\n')}
 `
 }
 
-/** Paths of all commands, as a pattern for `case`. */
+/** Returns a shell `case` pattern that matches the path of any command, such as `topic create`. */
 function commandPathPattern(places: readonly CompletionNode[]): string {
   return places.flatMap(({ path }) => (path === '' ? [] : [`'${path}'`])).join('|')
 }

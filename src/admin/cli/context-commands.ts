@@ -9,7 +9,7 @@ import { readContexts, unknownContext, writeContexts } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { show } from './screen.ts'
 
-/** Adds `ternmq context`. */
+/** Registers the `ternmq context` commands, which manage saved cluster addresses. */
 export function addContexts(program: Command, environment: CliEnvironment): void {
   const command = program.command('context').description('save clusters by name, and choose the default one')
   command

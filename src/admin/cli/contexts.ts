@@ -12,7 +12,7 @@ export interface Contexts {
 /** The default NameServer address, where `ternmq start` listens. */
 export const NAMESRV_DEFAULT = '127.0.0.1:9876'
 
-/** @throws MqError invalidParameter when the file is not a contexts file */
+/** Reads the saved clusters. @throws MqError invalidParameter if the contexts file is malformed */
 export async function readContexts(environment: CliEnvironment): Promise<Contexts> {
   const content = environment.readFileIfThere(contextsPathOf(environment))
   if (!content) return { current: undefined, namesrvByName: new Map() }

@@ -26,14 +26,14 @@ export interface CliEnvironment extends Terminal {
   readonly isErrorTerminal: boolean
   /** Aborted when the user interrupts. */
   readonly signal: AbortSignal
-  /** Writes to standard output. Commands call this and the next three methods only through `screen.ts`. */
+  /** Writes to standard output. Commands must print and prompt through `screen.ts`, which escapes the text. */
   write(text: string): void
   writeError(text: string): void
   /** Backpressure: resolves when standard output can take more text. Default: never waits. */
   readonly whenRead?: () => Promise<void>
   /** Prints a question and reads a line. */
   ask(question: string): Promise<string>
-  /** Like `ask`, but the line is not shown. Undefined if standard input is not a terminal. */
+  /** Prompts for a line without echoing it. Undefined if standard input is not a terminal. */
   askSecret(question: string): Promise<string | undefined>
   /** Lets the key `q` abort `signal`, until the returned function is called. */
   listenForQuit(): () => void

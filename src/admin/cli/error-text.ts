@@ -25,10 +25,10 @@ export function errorText(error: unknown, command: FailedCommand): string {
   return `${wholeMessageOf(error)}${hint === undefined ? '' : `\n  ${hint}`}`
 }
 
-/** Matches errors about an unconfirmed or disputed catalogue change, which have the response code of a refusal. */
+/** Matches errors about an unconfirmed or conflicting catalogue change, which get no "server requirements" hint. */
 const CATALOGUE_CHANGE_ERROR = /the change (is|may or may not be) recorded|ternmq cluster resolve/
 
-/** Formats an error without terminal hints. Includes what the command requires of the server. */
+/** Formats an error without command-line hints. If the server lacks support, adds what the command requires. */
 export function reasonText(error: unknown, failed: FailedVerb | undefined): string {
   if (!failed || !(error instanceof ClientError)) return wholeMessageOf(error)
   const { needs, needsCodes } = failed.verb
@@ -82,10 +82,10 @@ export function wholeMessageOf(error: unknown): string {
 }
 
 /** Matches real authentication and authorization errors. Brokers also return NO_PERMISSION for many other reasons. */
-const ACCESS_REFUSED =
+const ACCESS_DENIED_PATTERN =
   /signature|not signed|access ?key|must not be used from|super user|user:\S+ (is )?(not found|disabled)|username cannot be null|no (default )?permission (to|for)|admin permission|no acl config/i
 
-/** A server that requires TLS never responds on a plain connection. */
+/** Matches the error of a plain connection to a server that requires TLS, which closes it without a response. */
 const CLOSED_BY_SERVER = /connection to \S+ was lost before its first response/
 
 /** Advice by error kind, for errors whose message does not say what to do next. */
@@ -116,7 +116,7 @@ function clientErrorHint(error: ClientError, command: FailedCommand): string | u
   if (/no writable queue/.test(message))
     return 'ternmq topic route shows the permissions. Change them with ternmq topic perm, or with ternmq namesrv add-write after wipe-write.'
   if (/request is not signed/.test(message)) return 'Set TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY.'
-  if (code === 'noPermission' && ACCESS_REFUSED.test(message))
+  if (code === 'noPermission' && ACCESS_DENIED_PATTERN.test(message))
     return 'Check TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY. A super user can list permissions with ternmq acl list.'
   // An ACL error about a wrong subject or action explains itself and needs no hint.
   if (code === 'invalidParameter' && verb.noun === 'acl') return undefined

@@ -57,7 +57,7 @@ export async function runMqadmin(
   return runVerb(verb, parsed.given, { options, environment })
 }
 
-/** An mqadmin sub-command, its verb, and the options for its flags. */
+/** An mqadmin sub-command, with the equivalent TernMQ command and the mapping from its flags to options. */
 export interface MqadminEntry {
   readonly name: string
   /** The equivalent TernMQ command, such as `topic create`. */
@@ -68,11 +68,11 @@ export interface MqadminEntry {
 /** All mqadmin sub-commands, by name. */
 export function mqadminEntries(verbs: readonly Verb[]): MqadminEntry[] {
   return verbs
-    .flatMap((verb) => mqadminOf(verb))
+    .flatMap((verb) => mqadminEntriesOf(verb))
     .toSorted((one, other) => (one.name.toLowerCase() < other.name.toLowerCase() ? -1 : 1))
 }
 
-function mqadminOf({ noun, name, mqadmin }: Verb): MqadminEntry[] {
+function mqadminEntriesOf({ noun, name, mqadmin }: Verb): MqadminEntry[] {
   return mqadmin.map((alias) => ({ ...alias, verb: noun === '' ? name : `${noun} ${name}` }))
 }
 
@@ -97,7 +97,7 @@ interface ParsedFlags {
   readonly namesrv: string | undefined
 }
 
-/** @returns an error text for wrong flags, or `help` */
+/** Parses mqadmin flags into options. Returns an error text for wrong flags, or `help` if help is requested. */
 function parseFlags(alias: MqadminAlias, verb: Verb, argv: readonly string[]): ParsedFlags | string {
   const texts: Record<string, string> = {}
   for (const { word, flag, value } of flagsIn(argv)) {
@@ -105,7 +105,7 @@ function parseFlags(alias: MqadminAlias, verb: Verb, argv: readonly string[]): P
     if (HELP_FLAGS.has(flag)) return 'help'
     const name = NAMESRV_FLAGS.has(flag) ? NAMESRV_KEY : optionOf(alias, flag)
     if (name === undefined) return `unknown flag ${word}`
-    const problem = addFlagValue(texts, name, givenText(verb, name, value))
+    const problem = addFlagValue(texts, name, optionValueOf(verb, name, value))
     if (problem !== undefined) return `${word} ${problem}`
   }
   const { [NAMESRV_KEY]: namesrv, ...given } = texts
@@ -126,10 +126,8 @@ function addFlagValue(
   return undefined
 }
 
-/**
- * Returns an option's text, or undefined if its value is missing. Some mqadmin flags take a value where ours do not.
- */
-function givenText(verb: Verb, option: string, value: string | undefined): string | undefined {
+/** Returns an option's value from an mqadmin flag; undefined if missing. Boolean flags may have a value there. */
+function optionValueOf(verb: Verb, option: string, value: string | undefined): string | undefined {
   if (verb.options[option]?.form !== '') return value
   return value === 'false' ? value : 'true'
 }

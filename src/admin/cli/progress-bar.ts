@@ -30,7 +30,7 @@ export class ProgressBar {
   }
 }
 
-/** `[######------------------]  25 %  32 of 128 messages`, without the bar on a narrow terminal. */
+/** Formats a progress line such as `[##------]  25 %  32 of 128 messages`. A narrow terminal gets no bar. */
 export function barText(
   { done, total, about }: { done: number; total: number; about: string },
   width: number,

@@ -44,7 +44,7 @@ export interface RunOptions {
   readonly isMissingNameOk?: boolean
   /** Whether results show the stored names of topics and groups, as RocketMQ's tools do. Default: false. */
   readonly showsAliases?: boolean
-  /** An option as the user types it, for errors. Default: `--read-queues` for `readQueues`. */
+  /** Returns an option's flag as the user types it, for errors. Default: `--read-queues` for `readQueues`. */
   readonly labelOf?: (option: string) => string
 }
 
@@ -60,7 +60,7 @@ export async function runVerb(
 ): Promise<number> {
   const progress = new ProgressBar(environment)
   try {
-    const typed = typedInput(verb, given, options)
+    const typed = parseOptions(verb, given, options)
     const name = options.isSure ? undefined : nameToConfirm(verb, typed, environment)
     const client =
       verb.isLocal || verb.worksOffline?.(typed)
@@ -118,7 +118,7 @@ function withoutRepeats(warn: (text: string) => void): (text: string) => void {
 async function shownOutput(spelling: NameTranslator, output: Output, options: RunOptions): Promise<Output> {
   if (options.showsAliases) return output
   const shown = await translateOutput(spelling, output)
-  // In JSON the result sentence is a data field, so names in it are not translated.
+  // In JSON output the result sentence is data, so it keeps the stored names of topics and groups.
   return options.isJson && shown.kind === 'done' && output.kind === 'done'
     ? { ...shown, text: output.text }
     : shown
@@ -143,13 +143,13 @@ function printUnknownState(error: unknown, { isJson }: RunOptions, environment: 
 }
 
 /** @throws MqError invalidParameter for a missing or invalid option */
-function typedInput(
+function parseOptions(
   verb: Verb,
   given: Readonly<Record<string, string>>,
   { labelOf = (name) => (verb.positional.includes(name) ? name : `--${flagOf(name)}`) }: RunOptions,
 ): Record<string, unknown> {
   const input = inputOf(verb.options, given, labelOf)
-  // Compare the limits only if both are given: one alone may exceed the default of the other.
+  // Compare --warn with --critical only if both are given: one alone may exceed the default of the other.
   if (given.warn && given.critical && Number(input.warn) > Number(input.critical))
     throw new MqError('invalidParameter', '--warn must not be above --critical')
   return input
@@ -264,10 +264,10 @@ class Printer {
   readonly isJson: boolean
   readonly #environment: CliEnvironment
   readonly #progress: ProgressBar
-  readonly #empty: string | undefined
+  readonly #emptyTableText: string | undefined
   #hasPrinted = false
 
-  /** @param parts `empty`: sentence for a table without rows */
+  /** @param parts `empty` is the sentence to print if the result table has no rows */
   constructor(
     environment: CliEnvironment,
     { isJson }: RunOptions,
@@ -276,7 +276,7 @@ class Printer {
     this.#environment = environment
     this.isJson = isJson
     this.#progress = parts.progress
-    this.#empty = parts.empty
+    this.#emptyTableText = parts.empty
   }
 
   print(row: Row, text: Lines | Verbatim | undefined): void {
@@ -310,7 +310,7 @@ class Printer {
   }
 
   #write(output: Output): void {
-    const [environment, isJson, empty] = [this.#environment, this.isJson, this.#empty]
+    const [environment, isJson, empty] = [this.#environment, this.isJson, this.#emptyTableText]
     printOutput(output, { isJson, environment, empty, isLine: this.#hasPrinted })
   }
 }
@@ -345,7 +345,7 @@ function nameToConfirm(
   throw new MqError('invalidParameter', `${effectOf(verb, input)} Add --yes to confirm.`)
 }
 
-/** What a verb that must be confirmed will do, as a sentence. */
+/** Returns the sentence that tells the user what a command will do, for the confirmation prompt. */
 function effectOf(verb: Verb, input: Record<string, unknown>): string {
   return verb.effect?.(input) ?? `This deletes ${verb.destroys?.(input)}.`
 }

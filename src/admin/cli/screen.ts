@@ -27,7 +27,7 @@ export function ask(environment: CliEnvironment, question: string): Promise<stri
   return environment.ask(terminalText(question))
 }
 
-/** Like `ask`, but the line is not shown. Undefined if standard input is not a terminal. */
+/** Prompts for a line without echoing it. Undefined if standard input is not a terminal. */
 export function askSecret(environment: CliEnvironment, question: string): Promise<string | undefined> {
   return environment.askSecret(terminalText(question))
 }

@@ -33,7 +33,7 @@ export const coreShortcuts: Readonly<Record<string, string>> = {
 /** Global options that take a value. That value is skipped when looking for the command name. */
 const valueOptions: ReadonlySet<string> = new Set(['-n', '--namesrv', '--context'])
 
-/** Returns the noun or shortcut that a command line calls, also after `help`. */
+/** Returns the command group or top-level command that a command line names, skipping a leading `help`. */
 export function calledWord(argv: readonly string[]): string | undefined {
   const words = argv.filter(
     (word, index) => !word.startsWith('-') && !valueOptions.has(argv[index - 1] ?? ''),

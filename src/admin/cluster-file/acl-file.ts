@@ -37,13 +37,13 @@ export interface FileAcl {
   readonly defaultRights: FileRights
 }
 
-/** Parses a user entry of a cluster file. Omitted fields keep their value from `now`, the existing user. */
+/** Parses a user entry of a cluster file. Omitted fields keep the values of the existing user, `now`. */
 export function readUser(entry: YamlValue, now: FileUser | undefined, name: string): FileUser {
   if (!now) entry.check(() => checkUsername(name))
   const { password, status, type } = entry.fields(['type', 'status', 'password'])
   const user = {
-    type: type.given?.word(['Normal', 'Super']) ?? now?.type ?? 'Normal',
-    status: status.given?.word(['enable', 'disable']) ?? now?.status ?? 'enable',
+    type: type.given?.oneOf(['Normal', 'Super']) ?? now?.type ?? 'Normal',
+    status: status.given?.oneOf(['enable', 'disable']) ?? now?.status ?? 'enable',
     password: password.given?.text(),
   }
   if (!now && !user.password) throw entry.error('does not exist yet: add a password')
@@ -78,7 +78,7 @@ function readRightsOfUser(
   for (const [name, entry] of resources.table()) {
     const resource = entryOf(known, name) ? name : entry.check(() => normalizeResource(name, spellings))
     const right = readRight(entry, entryOf(known, resource), isTernmq)
-    // A broker keeps one entry for a Kafka name and its alias, so a Deny for either wins.
+    // A Kafka name and its stored alias are one resource to a broker, so a Deny for either of them wins.
     if (rights.get(resource)?.decision !== 'Deny') rights.set(resource, right)
     if (isTernmq) spellings.push(resource)
   }
@@ -101,8 +101,8 @@ function readRight(entry: YamlValue, now: FileRight | undefined, isTernmq: boole
   const words = isTernmq ? ACTIONS : [...ACTIONS, 'Any']
   const { actions, decision, from } = entry.fields(['actions', 'decision', 'from'])
   const right = {
-    actions: actions.whole?.list().map((item) => item.word(words)) ?? now?.actions ?? [],
-    decision: decision.given?.word(['Allow', 'Deny']) ?? now?.decision ?? 'Allow',
+    actions: actions.whole?.list().map((item) => item.oneOf(words)) ?? now?.actions ?? [],
+    decision: decision.given?.oneOf(['Allow', 'Deny']) ?? now?.decision ?? 'Allow',
     from: from.whole?.list().map(readAddress) ?? now?.from ?? [],
   }
   if (right.actions.length === 0) throw actions.error('must have at least one action, such as [Pub]')
@@ -135,7 +135,7 @@ export function flatRights(rights: FileRights): Record<string, FileRight> {
   return Object.fromEntries(flat)
 }
 
-/** Creates or changes a user. Without a password, an existing user keeps its own. */
+/** Creates or changes a user. If the entry has no password, an existing user keeps the current one. */
 export async function putUser(
   cluster: Cluster,
   address: string,
@@ -225,7 +225,7 @@ function rightsOf(body: Buffer, type: PolicyType): FileRights {
   return sortedTable(subjects.filter(([, rights]) => Object.keys(rights).length > 0))
 }
 
-/** Reads a body with one object, a list of objects, or nothing. */
+/** Parses a JSON response body into a list. The body may hold one object, a list of objects, or nothing. */
 export function objectsOf(body: Buffer, what: string): JsonFields[] {
   if (body.length === 0) return []
   const value = readFastJson(body.toString())
@@ -239,7 +239,7 @@ export async function initialUserAt(cluster: Cluster, address: string): Promise<
   return (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields[INITIAL_USER]
 }
 
-/** Names of the users that have only password hashes. Brokers that do not return their list are left out. */
+/** Names the users who have password hashes but no stored password. Skips brokers that do not list their users. */
 export async function hashedUsersAt(
   cluster: Cluster,
   brokers: readonly BrokerAddress[],

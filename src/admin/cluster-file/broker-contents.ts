@@ -23,10 +23,10 @@ export interface TopicsAndGroups {
 
 /** All topics and groups of a broker. */
 export interface BrokerContents extends TopicsAndGroups {
-  /** The topics and groups that the broker did not create for itself. Only these are exported and pruned. */
+  /** The topics and groups that users created, without the broker's own. Only these are exported and pruned. */
   readonly created: TopicsAndGroups
   readonly configs: ReadonlyMap<string, TopicConfig>
-  /** Whether a topic belongs to the broker itself, and cannot be changed. */
+  /** Whether a topic is a system topic, which cannot be changed. */
   readonly isSystem: (topic: string) => boolean
   readonly isTernmq: boolean
   /** Whether the broker supports Kafka topic settings. Other brokers would ignore them. */
@@ -43,7 +43,7 @@ export async function fetchBrokerContents(cluster: Cluster, address: string): Pr
   // A cluster file cannot describe static topics, so they are neither exported nor pruned.
   const isCreated = (topic: string): boolean =>
     !statics.has(topic) && !isSystem(topic) && !isRetryTopic(topic) && !isDlqTopic(topic)
-  // These two broker tables keep the entries of deleted topics, so filter by the existing topics.
+  // A broker's pull/pop modes and read bans keep entries of deleted topics, so filter by the existing topics.
   const modes = modesByGroup(await modesAt(cluster, address), configs)
   const unreadableOf = (group: string): string[] =>
     [...(table.forbiddenTable.get(group) ?? [])]
@@ -67,7 +67,7 @@ export async function fetchBrokerContents(cluster: Cluster, address: string): Pr
     configs,
     isSystem,
     isTernmq: (await statusAt(cluster, address)) !== undefined,
-    // Every broker has system topics, so there is always a config to test.
+    // Any topic config shows whether the broker supports Kafka settings, and every broker has system topics.
     knowsKafka: [...configs.values()].some(({ kafka }) => kafka),
   }
 }

@@ -28,7 +28,7 @@ import { type FileGroup, groupOfEntry, NEW_GROUP } from './group-entry.ts'
 import { isKafkaMember, keepCurrentQueueCounts } from './partition-counts.ts'
 import { topicOfEntry } from './topic-entry.ts'
 
-const RIGHT_KINDS = [
+const PERMISSION_KINDS = [
   { what: 'right', part: 'rights', policyType: 'Custom' },
   { what: 'default right', part: 'defaultRights', policyType: 'Default' },
 ] as const
@@ -40,11 +40,9 @@ interface PlanParts {
   readonly rules: ApplyRules
   /** The user who runs the command. */
   readonly caller: string | undefined
-  /**
-   * Users with only password hashes. They are not copied outside their broker group, so other servers may lack them.
-   */
+  /** Users with password hashes but no password. They stay in their broker group, so other servers may lack them. */
   readonly hashed: ReadonlySet<string>
-  /** Whether this broker gets users and permissions through another broker's catalogue. Default: false. */
+  /** Whether user changes reach this broker through the catalogue, and need no request. Default: false. */
   readonly isRepresented?: boolean | undefined
   /** Whether the user has selected only this broker. */
   readonly isChosen: boolean
@@ -56,14 +54,14 @@ interface PlanParts {
 export class BrokerPlan {
   readonly changes: readonly Change[]
   readonly broker: BrokerAddress
-  /** Whether the file omits the calling user or that user's permissions, which are never pruned. */
+  /** Whether pruning spares the calling user, or that user's permissions, although the file omits them. */
   readonly keepsCaller: boolean
   /**
    * The user named by initAuthenticationUser, if the file omits it. It is never pruned: the next start would create it
    * again, with the password from the settings.
    */
   readonly keptInitialUser: string | undefined
-  /** Whether the broker is in a Kafka cluster that can span broker groups. Set only if there are `kafkaTopics`. */
+  /** Whether the broker is in a Kafka cluster. Looked up only if the plan changes topics with Kafka settings. */
   isKafkaMember = false
   readonly #applied = new Set<string>()
   readonly #parts: PlanParts
@@ -120,7 +118,7 @@ export class BrokerPlan {
     return this.changes.filter(({ what, name }) => this.#applied.has(`${what} ${name}`))
   }
 
-  /** The ordered topics that are new or changed. */
+  /** The new or changed topics that are ordered (FIFO) topics. */
   get orderedTopics(): OrderedTopic[] {
     const configs = this.#changedEntries('topic', this.#desired.topics).map(([name, entry]) =>
       topicOfEntry(name, entry, undefined),
@@ -327,7 +325,7 @@ export class BrokerPlan {
     const { cluster, file } = this.#parts
     const { address } = this.broker
     const subjects = new Set(Object.keys({ ...this.#acl?.rights, ...this.#acl?.defaultRights }))
-    for (const { what, part, policyType } of RIGHT_KINDS)
+    for (const { what, part, policyType } of PERMISSION_KINDS)
       for (const [name, right] of this.#changedEntries(what, flatRights(this.#desired[part] ?? {}))) {
         const [subject] = splitRightKey(name)
         const isNew = !subjects.has(subject)
@@ -335,7 +333,7 @@ export class BrokerPlan {
         subjects.add(subject)
         this.#markApplied(what, name)
       }
-    for (const { what, policyType } of RIGHT_KINDS)
+    for (const { what, policyType } of PERMISSION_KINDS)
       for (const name of this.#changedNames(what, 'delete')) {
         await deleteRight(cluster, address, name, policyType)
         this.#markApplied(what, name)

@@ -19,15 +19,15 @@ const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const
 /** The desired state of a broker, read from a cluster file. Fields that the file omits keep their current value. */
 export class DesiredState {
   readonly #fields: Record<keyof ClusterFile, YamlValue>
-  readonly #spelling: NameTranslator
+  readonly #nameTranslator: NameTranslator
   readonly #dialects: readonly Dialect[]
 
   /** @throws MqError invalidParameter with the position in the file */
   constructor(file: UserFile, spelling: NameTranslator, dialects: readonly Dialect[]) {
     this.#dialects = dialects
-    this.#spelling = spelling
+    this.#nameTranslator = spelling
     const content = readYaml(file)
-    // Accept the key `done`, in which `export --json` repeats the content as text.
+    // Accept the key `done`, so that the output of `export --json`, which has that extra key, can be applied.
     this.#fields = content.fields(content.table().has('done') ? [...PARTS, 'done'] : PARTS)
   }
 
@@ -41,13 +41,14 @@ export class DesiredState {
   }
 
   /**
+   * Returns the state that a broker should have.
    * @param prune whether to delete everything that the file omits
    * @throws MqError invalidParameter with the position in the file, also for what the broker would refuse
    */
   of(now: BrokerContents, acl: FileAcl | undefined, prune: boolean): ClusterFile {
     const { isTernmq, knowsKafka } = now
     const fields = this.#fields
-    const storedTopic = (name: string): string => this.#spelling.stored('topic', name)
+    const storedTopic = (name: string): string => this.#nameTranslator.stored('topic', name)
     const topics = entriesOf(
       fields.topics,
       now.topics,
@@ -77,7 +78,7 @@ export class DesiredState {
         fields.groups,
         now.groups,
         (entry, known, name) => readGroup(entry, known, { name, isTernmq, hasTopic, storedTopic }),
-        (name) => this.#spelling.stored('group', name),
+        (name) => this.#nameTranslator.stored('group', name),
       ),
       users,
       rights,
@@ -94,7 +95,8 @@ export class DesiredState {
       return await make()
     } catch (error) {
       if (!isRefusal(error)) throw error
-      const entry = this.#fields[part].table().get(this.#spelling.cachedShownName(name)) ?? this.#fields[part]
+      const entry =
+        this.#fields[part].table().get(this.#nameTranslator.cachedShownName(name)) ?? this.#fields[part]
       const { message } = entry.error(`was refused: ${error.message}`)
       throw new MqError(
         'refused',

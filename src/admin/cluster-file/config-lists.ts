@@ -69,7 +69,7 @@ function readList<Config extends object>(
     const name = String(config[nameKey])
     if (names.has(name)) throw entry.error(`lists ${name} a second time. Remove one of the entries`)
     names.add(name)
-    // Always keep `attributes`: a request lists attribute changes, so the current ones must not be sent.
+    // Always send `attributes`: omitted, it would get the current ones, which a broker would read as changes.
     const named = Object.entries(config).filter(([key]) => key === 'attributes' || fields[key]?.given)
     return { name, config, named: Object.fromEntries(named) }
   })
@@ -80,9 +80,9 @@ function jsonOf(value: YamlValue | undefined, like: unknown): FastJson {
   if (!value) return null
   if (typeof like === 'boolean') return value.flag()
   if (typeof like === 'number') return value.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
-  if (typeof like === 'string' || like instanceof Map) return value.plain()
+  if (typeof like === 'string' || like instanceof Map) return value.toPlainValue()
   // Brokers store this JSON unchanged, so convert numeric strings back to numbers.
-  return JSON.parse(JSON.stringify(value.plain()), (_, each) =>
+  return JSON.parse(JSON.stringify(value.toPlainValue()), (_, each) =>
     typeof each === 'string' && /^\d{1,15}$/.test(each) ? Number(each) : each,
   )
 }

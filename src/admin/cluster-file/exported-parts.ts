@@ -13,7 +13,7 @@ export async function exportedParts(cluster: Cluster, address: string): Promise<
   return { ...(await fetchBrokerContents(cluster, address)).created, ...(await fetchAcl(cluster, address)) }
 }
 
-/** A sentence about how a broker differs from an export. Undefined if it does not. */
+/** Describes in a sentence how a broker's contents differ from the exported ones. Undefined if they are equal. */
 export async function differenceOf(
   cluster: Cluster,
   { address, brokerName }: BrokerAddress,

@@ -15,7 +15,7 @@ export interface Change {
   readonly now: object | undefined
 }
 
-/** How a file is applied. */
+/** The options for applying a cluster file to a broker. */
 export interface ApplyRules {
   readonly prune: boolean
   readonly setPasswords: boolean

@@ -34,7 +34,7 @@ export function sortedTable<Entry>(entries: readonly (readonly [string, Entry])[
   return Object.fromEntries(entries.toSorted(([one], [other]) => (one < other ? -1 : 1)))
 }
 
-/** Range of most numbers in the settings of a broker. */
+/** The non-negative 32-bit integers: the valid range of most numeric broker settings. */
 export const INT32 = { min: 0, max: 2 ** 31 - 1 }
 
 /** Computes attribute changes in the request format: `+name` sets an attribute and `-name` removes it. */

@@ -19,9 +19,9 @@ import {
   sortedTable,
 } from './file-entries.ts'
 
-const LONG = { min: 0, max: Number.MAX_SAFE_INTEGER }
+const LONG_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
-/** A group's retry policy, with delays in ms. `next` is for type CUSTOMIZED, the other fields for EXPONENTIAL. */
+/** A group's retry policy, in ms. Type CUSTOMIZED lists its delays in `next`; EXPONENTIAL uses the other fields. */
 interface FileRetryPolicy {
   readonly type: GroupRetryPolicy['type']
   readonly initial: number | undefined
@@ -115,13 +115,13 @@ export function readGroup(
     retryPolicy: fields.retryPolicy.given ? readPolicy(fields.retryPolicy) : now.retryPolicy,
     fromMin: flag('fromMin'),
     notify: flag('notify'),
-    brokerId: fields.brokerId.given?.integer(LONG) ?? now.brokerId,
-    slowBrokerId: fields.slowBrokerId.given?.integer(LONG) ?? now.slowBrokerId,
+    brokerId: fields.brokerId.given?.integer(LONG_RANGE) ?? now.brokerId,
+    slowBrokerId: fields.slowBrokerId.given?.integer(LONG_RANGE) ?? now.slowBrokerId,
     timeoutMinutes: fields.timeoutMinutes.given?.integer(INT32) ?? now.timeoutMinutes,
     sysFlag: fields.sysFlag.given?.integer(INT32) ?? now.sysFlag,
     attributes: readAttributes(fields.attributes, known?.attributes, rules),
     subscriptions: subscriptions ? sortedSubscriptions(subscriptions) : now.subscriptions,
-    ...readTopics(fields, now, about),
+    ...readGroupTopics(fields, now, about),
   }
 }
 
@@ -162,7 +162,7 @@ interface FileTopics {
   storedTopic(written: string): string
 }
 
-function readTopics(
+function readGroupTopics(
   { unreadable, modes }: Record<keyof GroupTopics, YamlValue>,
   now: GroupTopics,
   { hasTopic, storedTopic }: FileTopics,
@@ -179,7 +179,7 @@ function readTopics(
       if (isRetryTopic(existing(entry, topic))) throw entry.error('is a retry topic, which has no mode')
       const { mode, shareQueues } = entry.fields(['mode', 'shareQueues'])
       return {
-        mode: known && !mode.given ? known.mode : mode.word(messageRequestModes),
+        mode: known && !mode.given ? known.mode : mode.oneOf(messageRequestModes),
         shareQueues: shareQueues.given?.integer({ ...INT32, min: -1 }) ?? known?.shareQueues ?? 0,
       }
     },
@@ -187,7 +187,7 @@ function readTopics(
   )
   return {
     unreadable: listed ? [...new Set(listed)].toSorted() : now.unreadable,
-    // Keep the existing request modes, because no request can delete one.
+    // Keep the pull/pop modes that the file omits, because brokers have no request to delete one.
     modes: sortedTable(Object.entries({ ...now.modes, ...named })),
   }
 }
@@ -201,11 +201,11 @@ function readPolicy(value: YamlValue): FileRetryPolicy {
     'next',
   ])
   return {
-    type: type.word(['EXPONENTIAL', 'CUSTOMIZED']),
-    initial: initial.given?.integer(LONG),
-    max: max.given?.integer(LONG),
-    multiplier: multiplier.given?.integer(LONG),
-    next: next.given?.list().map((item) => item.integer(LONG)),
+    type: type.oneOf(['EXPONENTIAL', 'CUSTOMIZED']),
+    initial: initial.given?.integer(LONG_RANGE),
+    max: max.given?.integer(LONG_RANGE),
+    multiplier: multiplier.given?.integer(LONG_RANGE),
+    next: next.given?.list().map((item) => item.integer(LONG_RANGE)),
   }
 }
 
@@ -230,7 +230,7 @@ function readSubscription(item: YamlValue): FileSubscription {
     topic: fields.topic.text(),
     expressionType: fields.expressionType.given?.text() ?? 'TAG',
     expression: fields.expression.given?.text() ?? '*',
-    version: fields.version.given?.integer(LONG) ?? 0,
+    version: fields.version.given?.integer(LONG_RANGE) ?? 0,
   }
 }
 

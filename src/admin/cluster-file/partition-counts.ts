@@ -19,7 +19,7 @@ export async function isKafkaMember(cluster: Cluster, address: string): Promise<
   }
 }
 
-/** Keeps a Kafka topic's queue count if the file has the count from another broker group, as an export does. */
+/** Does not resize a Kafka topic on this broker if the file's queue count is that of another of its broker groups. */
 export async function keepCurrentQueueCounts(
   cluster: Cluster,
   address: string,

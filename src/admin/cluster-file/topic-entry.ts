@@ -67,7 +67,7 @@ export function topicEntry(config: TopicConfig): FileTopic {
     filterType: config.topicFilterType,
     sysFlag: config.topicSysFlag,
     attributes: sortedTable([...config.attributes]),
-    ...kafkaPart([...(config.kafka ?? [])]),
+    ...kafkaSettingsField([...(config.kafka ?? [])]),
   }
 }
 
@@ -92,14 +92,14 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
     writeQueues: queues('writeQueues', 0),
     perm: fields.perm.given ? readPermission(fields.perm) : now.perm,
     order: fields.order.given?.flag() ?? now.order,
-    filterType: fields.filterType.given?.word(['SINGLE_TAG', 'MULTI_TAG']) ?? now.filterType,
+    filterType: fields.filterType.given?.oneOf(['SINGLE_TAG', 'MULTI_TAG']) ?? now.filterType,
     sysFlag: fields.sysFlag.given?.integer(INT32) ?? now.sysFlag,
     attributes: readAttributes(
       fields.attributes,
       known?.attributes,
       isTernmq ? topicAttributeRules : undefined,
     ),
-    ...kafkaPart([
+    ...kafkaSettingsField([
       ...new Map([
         ...Object.entries(now.kafka ?? {}).filter((each) => !settings.kafka || isKeptIfOmitted(each)),
         ...(settings.kafka ?? []),
@@ -113,8 +113,8 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
 }
 
 /**
- * Keeps one retention time, in hours or in ms, as a broker does. If the file states both, the longer one applies. Two
- * times stored by an older release stay until one of them changes.
+ * Keeps only one of a topic's two retention settings (hours or ms), as a broker does. If the file states both, the
+ * longer applies. If an older release stored both, they stay until the file changes one.
  */
 function withSingleRetention(
   wanted: FileTopic,
@@ -128,7 +128,7 @@ function withSingleRetention(
   if (time === undefined || ms === undefined) return wanted
   if (hours === now.attributes[RESERVE_TIME] && ms === now.kafka?.[RETENTION_MS]) return wanted
   const isInHours = stated.hasHours && (!stated.hasMs || longerRetention(time, ms) === time)
-  return isInHours ? { ...rest, ...kafkaPart(Object.entries(settings)) } : { ...wanted, attributes }
+  return isInHours ? { ...rest, ...kafkaSettingsField(Object.entries(settings)) } : { ...wanted, attributes }
 }
 
 /** Converts a file entry to a topic config for an update request, with its attributes as changes. */
@@ -142,15 +142,15 @@ export function topicOfEntry(name: string, entry: FileTopic, now: FileTopic | un
     topicFilterType: entry.filterType,
     topicSysFlag: entry.sysFlag,
     attributes: attributeChanges(now?.attributes, entry.attributes),
-    ...(hasOtherKafka(entry, now) && { kafka: new Map(Object.entries(entry.kafka ?? {})) }),
+    ...(kafkaSettingsDiffer(entry, now) && { kafka: new Map(Object.entries(entry.kafka ?? {})) }),
   }
 }
 
-export function hasOtherKafka(entry: FileTopic, now: FileTopic | undefined): boolean {
+export function kafkaSettingsDiffer(entry: FileTopic, now: FileTopic | undefined): boolean {
   return JSON.stringify(entry.kafka) !== JSON.stringify(now?.kafka)
 }
 
-function kafkaPart(settings: readonly [string, string][]): Pick<FileTopic, 'kafka'> {
+function kafkaSettingsField(settings: readonly [string, string][]): Pick<FileTopic, 'kafka'> {
   return settings.length > 0 ? { kafka: sortedTable(settings) } : {}
 }
 

@@ -10,7 +10,7 @@ export type Server = Pick<BrokerAddress, 'address' | 'brokerName'>
  * @param namesrvs NameServers to ask as well
  * @throws ClientError if all servers fail, or if all brokers refuse the user
  */
-export async function askAll<Item>(
+export async function mergeListsOfServers<Item>(
   context: Pick<VerbContext, 'warn'>,
   brokers: readonly Server[],
   ask: (server: Server) => Promise<readonly Item[]>,
@@ -40,8 +40,8 @@ export async function askAll<Item>(
 }
 
 /**
- * Like `askAll`, for a command whose exit code must show an incomplete result. A server that does not support the
- * request counts as empty.
+ * Merges the lists of several servers, and reports an incomplete result as a failure. A server that does not support
+ * the request counts as empty.
  */
 export async function listOfAll<Item>(
   context: Pick<VerbContext, 'warn'>,
@@ -49,7 +49,7 @@ export async function listOfAll<Item>(
   ask: (server: Server) => Promise<readonly Item[]>,
 ): Promise<{ readonly items: Item[]; readonly failure: string | undefined }> {
   const missing = new Set<string>()
-  const found = await askAll(context, servers, (server) =>
+  const found = await mergeListsOfServers(context, servers, (server) =>
     ask(server).catch((error: unknown) => {
       if (error instanceof ClientError && error.code !== 'notSupported') missing.add(server.address)
       throw error

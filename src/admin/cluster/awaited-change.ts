@@ -3,7 +3,7 @@ import { pause, type VerbContext } from '../verb.ts'
 
 const POLL_MS = 100
 
-/** How long to wait for a change of a replicated group. A new leader may have to open a large store first. */
+/** How long to wait for a role or member change in a broker group. A new leader may have to open a large store. */
 const CHANGE_MS_MAX = 30_000
 
 /**

@@ -22,7 +22,7 @@ import {
 import type { HeaderFields, Servers } from './servers.ts'
 
 /** Attempts to fetch a table in pages while it keeps changing. After that, it is fetched in one request. */
-const ATTEMPTS_MAX = 3
+const PAGING_ATTEMPTS_MAX = 3
 
 /** Describes how to fetch and decode a broker table in pages. */
 interface Paging<Page> extends TablePages {
@@ -32,7 +32,7 @@ interface Paging<Page> extends TablePages {
   readonly more?: Readonly<Record<string, boolean>>
 }
 
-const TOPICS: Paging<TopicConfigTable> = {
+const TOPIC_PAGING: Paging<TopicConfigTable> = {
   ...TOPIC_PAGES,
   decode: decodeTopicConfigTable,
   countOf: ({ topicConfigTable }) => topicConfigTable.size,
@@ -44,7 +44,7 @@ const GROUPS: Paging<SubscriptionGroupTable> = {
   countOf: ({ subscriptionGroupTable }) => subscriptionGroupTable.size,
 }
 
-/** Whether topics come with `TopicConfig.kafka`, if the broker has such settings. */
+/** Whether fetched topic configs include their Kafka settings, if the broker has any. */
 interface TopicDetail {
   readonly withKafka?: boolean
 }
@@ -59,16 +59,16 @@ export async function topicTableOf(
   address: string,
   detail: TopicDetail = {},
 ): Promise<{ readonly configs: ReadonlyMap<string, TopicConfig>; readonly statics: ReadonlySet<string> }> {
-  const pages = await pagesOf(servers, address, { ...TOPICS, more: fieldsOf(detail) })
+  const pages = await pagesOf(servers, address, { ...TOPIC_PAGING, more: fieldsOf(detail) })
   return {
     configs: new Map(pages.flatMap((page) => [...page.topicConfigTable])),
     statics: new Set(pages.flatMap((page) => [...page.topicQueueMappingDetailMap.keys()])),
   }
 }
 
-/** Names of the static topics of a broker. RocketMQ returns all topics for that. */
+/** Fetches the names of a broker's static topics. RocketMQ ignores the filter, and sends its whole topic table. */
 export async function staticNamesOf(servers: Servers, address: string): Promise<string[]> {
-  const pages = await pagesOf(servers, address, { ...TOPICS, more: { [ONLY_STATIC]: true } })
+  const pages = await pagesOf(servers, address, { ...TOPIC_PAGING, more: { [ONLY_STATIC]: true } })
   return pages.flatMap((page) => [...page.topicQueueMappingDetailMap.keys()])
 }
 
@@ -85,7 +85,7 @@ export async function visibleNamesAt(
 ): Promise<string[]> {
   const more = { [VISIBLE_ONLY]: true }
   return kind === 'topic'
-    ? (await pagesOf(servers, address, { ...TOPICS, more })).flatMap((page) => [
+    ? (await pagesOf(servers, address, { ...TOPIC_PAGING, more })).flatMap((page) => [
         ...page.topicConfigTable.keys(),
       ])
     : (await pagesOf(servers, address, { ...GROUPS, more })).flatMap((page) => [
@@ -163,21 +163,21 @@ export async function groupAt(
   }
 }
 
-/** Numbers of the topics and groups of a broker. */
+/** Fetches how many topics and consumer groups a broker has. */
 export async function tableSizesOf(
   servers: Servers,
   address: string,
 ): Promise<{ readonly topicSize: number; readonly groupSize: number }> {
   const first = { seq: 0, countMax: 1, version: '' }
   return {
-    topicSize: (await pageOf(servers, address, TOPICS, first)).total,
+    topicSize: (await pageOf(servers, address, TOPIC_PAGING, first)).total,
     groupSize: (await pageOf(servers, address, GROUPS, first)).total,
   }
 }
 
 /** Fetches all pages of a broker table, all from the same version of the table. */
 async function pagesOf<Page>(servers: Servers, address: string, paging: Paging<Page>): Promise<Page[]> {
-  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+  for (let attempt = 0; attempt < PAGING_ATTEMPTS_MAX; attempt++) {
     const pages: Page[] = []
     for (let [seq, version] = [0, '']; ; ) {
       const next = await pageOf(servers, address, paging, { seq, countMax: PAGE_ENTRIES, version })

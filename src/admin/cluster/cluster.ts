@@ -2,7 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { brokerNameOf, physicalQueues, topicRouteOf } from '../../client/cluster/topic-route.ts'
 import type { AdminRequest, Client } from '../../client/index.ts'
 import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
-import { NAMESRV_WAITS } from '../../protocol/catalogue/status.ts'
+import { NAMESRV_WAITING_TEXT } from '../../protocol/catalogue/status.ts'
 import { reasonIfIgnored } from '../../protocol/frame/ignored-change.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { requestCodeName } from '../../protocol/frame/request-code.ts'
@@ -41,7 +41,7 @@ export class Cluster implements Servers {
     this.#notices = hints
   }
 
-  /** Whether `masters` or `mastersOf` has left out a broker that has no running master. */
+  /** Whether a lookup of masters has skipped a broker group because it has no running master. */
   get hasLeftOutBroker(): boolean {
     return this.#hasLeftOutBroker
   }
@@ -125,7 +125,7 @@ export class Cluster implements Servers {
           return []
         } catch (error) {
           if (isUnreachableError(error)) return [{ address, error }]
-          if (!isForbidden(error) && !isWaitingNamesrv(error)) throw error
+          if (!isForbidden(error) && !isNamesrvNotReadyError(error)) throw error
           refusals.push(`NameServer ${address} was left out: ${error.message}`)
           return []
         }
@@ -189,7 +189,7 @@ export class Cluster implements Servers {
    * @throws ClientError notFound when there is none
    */
   async readableBrokers(choice: BrokerChoice = {}): Promise<BrokerAddress[]> {
-    return this.#readableIn(await this.selectedBrokers(choice))
+    return this.#readableBrokersIn(await this.selectedBrokers(choice))
   }
 
   /**
@@ -213,12 +213,12 @@ export class Cluster implements Servers {
    * @throws ClientError topicNotExist
    */
   async readableBrokersOf(topic: string): Promise<BrokerAddress[]> {
-    return this.#readableIn(await this.#brokersOf(topic))
+    return this.#readableBrokersIn(await this.#brokersOf(topic))
   }
 
   /**
-   * For a preview: keeps the masters among these brokers, and warns of the slaves, which a change would not reach. If
-   * there is no master, returns all brokers; the change is then refused.
+   * Returns the masters among these brokers, for the preview of a change, and warns of slaves, which the change would
+   * not reach. If there is no master, returns all brokers.
    */
   changeableBrokers(readable: readonly BrokerAddress[]): readonly BrokerAddress[] {
     const masters = readable.filter(isMaster)
@@ -259,7 +259,7 @@ export class Cluster implements Servers {
     return masters
   }
 
-  async #readableIn(brokers: readonly BrokerAddress[]): Promise<BrokerAddress[]> {
+  async #readableBrokersIn(brokers: readonly BrokerAddress[]): Promise<BrokerAddress[]> {
     return Promise.all(
       firstOfEachGroup(brokers).map(async (first) => {
         if (isMaster(first)) return first
@@ -297,8 +297,8 @@ export function isUnreachableError(error: unknown): error is ClientError {
   return error instanceof ClientError && (error.code === 'connectionLost' || error.code === 'timeout')
 }
 
-function isWaitingNamesrv(error: unknown): error is ClientError {
-  return error instanceof ClientError && error.message.includes(NAMESRV_WAITS)
+function isNamesrvNotReadyError(error: unknown): error is ClientError {
+  return error instanceof ClientError && error.message.includes(NAMESRV_WAITING_TEXT)
 }
 
 function isUnsupported(error: unknown): error is ClientError {
@@ -329,7 +329,7 @@ export function isMaster({ brokerId }: BrokerAddress): boolean {
   return brokerId === 0
 }
 
-/** The broker with the lowest id of each name: the master, unless it is down. */
+/** Picks the broker with the lowest id from each broker group: the master, unless it is down. */
 function firstOfEachGroup(sorted: readonly BrokerAddress[]): BrokerAddress[] {
   const first = new Map<string, BrokerAddress>()
   for (const broker of sorted) {
@@ -340,8 +340,8 @@ function firstOfEachGroup(sorted: readonly BrokerAddress[]): BrokerAddress[] {
 }
 
 /**
- * The first slave of each name that has no registered master.
- * @param sorted as `Cluster.brokers` returns them
+ * Returns the first slave of each broker group that has no registered master.
+ * @param sorted the brokers, sorted by cluster, name and id
  */
 export function slavesWithoutMaster(sorted: readonly BrokerAddress[]): BrokerAddress[] {
   return firstOfEachGroup(sorted).filter((broker) => !isMaster(broker))

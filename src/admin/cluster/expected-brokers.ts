@@ -8,7 +8,7 @@ export function expectOption(effect: string): Option<string | undefined> {
   const about = `${effect} unless so many brokers are registered, with slaves and Raft members, or these: broker-a,broker-b or host:port`
   const option = listOption(',', 'brokers', about)
   const parse = (name: string, value: string): string | undefined => {
-    // An empty list usually comes from an unset shell variable.
+    // Reject an empty broker list, which usually comes from an unset shell variable.
     if (/^[,;\s]*$/.test(value))
       throw new MqError('invalidParameter', `${name} is empty: give a number, or names of brokers`)
     return option.parse(name, value)

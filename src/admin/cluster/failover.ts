@@ -26,7 +26,7 @@ export class Failover {
   readonly #context: VerbContext
   /** Maps the address of a former master to that of its successor. */
   readonly #successors = new Map<string, string>()
-  readonly #awaited = new Set<string>()
+  readonly #awaitedBrokers = new Set<string>()
 
   constructor(context: VerbContext) {
     this.#context = context
@@ -57,9 +57,9 @@ export class Failover {
 
   #wait({ queue: { brokerName } }: QueueLocation, { message }: ClientError): Promise<void> {
     this.hasRetried = true
-    if (!this.#awaited.has(brokerName))
+    if (!this.#awaitedBrokers.has(brokerName))
       this.#context.notify(`Waiting up to ${WAIT_SECONDS_MAX} s for ${brokerName}: ${message}`)
-    this.#awaited.add(brokerName)
+    this.#awaitedBrokers.add(brokerName)
     return pause(this.#context, RETRY_MS)
   }
 

@@ -4,7 +4,7 @@ import { FRAME_LENGTH_MAX } from '../../protocol/frame/frame.ts'
 /** Maximum concurrent calls. More would hardly be faster, and would fill a broker's request queues. */
 const CONCURRENCY_MAX = 32
 
-/** Maximum entries per request. The broker serves no other client while it handles them. */
+/** Maximum list entries per request, because a broker serves no other client while it handles a request. */
 const PART_ENTRIES_MAX = 250
 
 /** Maximum bytes per request: half of what a broker accepts in a request without messages. */
@@ -43,7 +43,7 @@ export async function mapConcurrently<Item, Result>(
   return results
 }
 
-/** Splits a list into parts that fit into one request each. */
+/** Splits a list into batches that each fit into one request. */
 export function splitIntoRequests<Entry>(
   entries: readonly Entry[],
   encode: (part: readonly Entry[]) => Buffer,

@@ -8,7 +8,7 @@ interface CopyState {
   readonly logEnd?: number | undefined
 }
 
-/** The slave with the most messages of its group. */
+/** Finds the slave that has the most messages in its broker group. */
 export async function mostCompleteSlave(
   cluster: Servers,
   slaves: readonly BrokerAddress[],
@@ -27,7 +27,7 @@ export function withMostMessages<T extends CopyState>(copies: readonly T[]): T |
   return copies.toSorted((one, other) => endOf(other) - endOf(one))[0]
 }
 
-/** What to do about a slave whose group has no master. */
+/** Returns advice for the operator about a slave whose broker group has no master. */
 export async function adviceForMaster(
   cluster: Servers,
   slave: Pick<BrokerAddress, 'address' | 'brokerName'>,
@@ -39,7 +39,7 @@ export async function adviceForMaster(
   if (status === 'notSupported')
     return `start the master, or make its slave the master: set brokerRole=ASYNC_MASTER in the settings of ${address}, and restart it`
   if (status?.raft) return adviceForLeader(status.raft)
-  // Promoting a renamed slave would create a second master with the messages of its former group.
+  // Do not advise promoting a renamed slave: it would be a second master with its former group's messages.
   const newName = status?.groupBefore && partsOfProblem(newNameProblem(status.groupBefore, address)).advice
   if (newName) return newName
   // An empty log suggests a new slave with a mistyped broker name.
@@ -51,7 +51,7 @@ export async function adviceForMaster(
     : `start the master, or make its slave the master: ${promote}`
 }
 
-/** Returns the advice reported by an empty master that waits because this slave has the group's messages. */
+/** Fetches the advice of a master that has an empty log and refuses to serve, as this slave has the messages. */
 async function adviceOfWaitingMaster(
   cluster: Servers,
   { address, brokerName }: Pick<BrokerAddress, 'address' | 'brokerName'>,

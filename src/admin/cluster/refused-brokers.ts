@@ -42,7 +42,7 @@ export async function unregisteredMembers(
   return members.flat()
 }
 
-/** Running members of Raft groups that are kept out of the routes, also if no broker of their name is registered. */
+/** Finds running Raft members that are fenced (kept out of the routes), even if their group is not registered. */
 export async function fencedMembers(
   cluster: Servers,
   known: readonly BrokerAddress[],
@@ -71,12 +71,12 @@ export async function unregisteredBrokerReason(
     for (const [address, name] of await refusedBrokers(cluster, namesrv)) {
       const status =
         brokerName === undefined || name === brokerName ? await statusOfRefused(cluster, address) : undefined
-      if (status) return waitingText(address, status)
+      if (status) return unregisteredText(address, status)
     }
   return undefined
 }
 
-export function waitingText(address: string, { self }: ReplicationStatus): string {
+export function unregisteredText(address: string, { self }: ReplicationStatus): string {
   return `The broker at ${address} is not registered: ${self.problem}`
 }
 

@@ -12,7 +12,7 @@ export async function runtimeInfo(cluster: Cluster, address: string): Promise<Re
 /** Disk usage thresholds, in %, at which a disk is reported as a problem. */
 export const DISK_PERCENT = { warn: 75, critical: 90 } as const
 
-/** How much of its disk a broker uses, in %. If its log and its queues are on different disks, the fuller one. */
+/** Returns a broker's disk usage in %. If its log and its queues are on different disks, uses the fuller one. */
 export function diskPercentOf(info: ReadonlyMap<string, string>): number | undefined {
   const ratios = ['commitLogDiskRatio', 'consumeQueueDiskRatio'].map((name) => Number(info.get(name)))
   const known = ratios.filter((ratio) => ratio >= 0)
@@ -25,5 +25,5 @@ export async function extendedInfo(cluster: Cluster, address: string): Promise<R
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO, fields)).body)
 }
 
-/** Usage of the memory budget, in %, at which the alert fires and `ternmq doctor` fails. */
+/** Usage of a broker's memory budget, in %, at which the memory alert fires and `ternmq doctor` fails. */
 export const MEMORY_PERCENT = 75

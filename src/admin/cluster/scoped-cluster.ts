@@ -2,11 +2,11 @@ import { ClientError } from '../../client/client-error.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import {
-  CHANGED_GROUPS,
+  ALL_GROUPS_FIELD,
+  CHANGED_GROUPS_FIELD,
   type ChangeScope,
-  JOINED_GROUPS,
+  QUEUE_COUNTS_FIELD,
   SCOPE_FIELD,
-  SHARED_QUEUES,
 } from '../../protocol/model/change-scope.ts'
 import {
   type BrokerAddress,
@@ -56,19 +56,19 @@ export class ScopedCluster extends Cluster {
   ): Promise<RemotingCommand> {
     const scoped = SCOPED_CODES.includes(codeOf(code)) ? { ...fields, [SCOPE_FIELD]: this.#scope } : fields
     const response = await super.broker(address, code, scoped, body)
-    const { [CHANGED_GROUPS]: changed, [JOINED_GROUPS]: joined } = response.extFields
+    const { [CHANGED_GROUPS_FIELD]: changed, [ALL_GROUPS_FIELD]: joined } = response.extFields
     if (joined) for (const name of [address, ...joined.split(';')]) this.#reachedBrokers.add(name)
     if (changed)
       await this.#recordChangedGroups(changed.split(';').filter((name) => !this.#changedGroupNames.has(name)))
     return response
   }
 
-  /** Whether this command's change is already in the catalogue of this master. */
+  /** Whether this command's change has already reached this master through a shared catalogue. */
   hasReached({ address, brokerName }: BrokerAddress): boolean {
     return this.#reachedBrokers.has(brokerName) || this.#reachedBrokers.has(address)
   }
 
-  /** Lists the changed broker groups: those that catalogues reported, plus the masters outside any catalogue. */
+  /** Lists the broker groups that the command has changed, through a catalogue or directly at their master. */
   changedGroups(masters: readonly BrokerAddress[]): { readonly brokerName: string }[] {
     const outside = masters.filter((master) => !this.hasReached(master))
     return [...[...this.#changedGroupNames].sort().map((brokerName) => ({ brokerName })), ...outside]
@@ -96,7 +96,7 @@ export async function sharedQueuesAt(
       topic,
       [SCOPE_FIELD]: 'cluster',
     })
-    return extFields[SHARED_QUEUES]?.split(';')
+    return extFields[QUEUE_COUNTS_FIELD]?.split(';')
   } catch (error) {
     // RocketMQ 4 does not support this request.
     if (error instanceof ClientError && error.responseCode !== undefined) return undefined

@@ -8,7 +8,7 @@ export interface BrokerAddress {
   readonly brokerName: string
   /** The broker's id within its group. 0 is the master. */
   readonly brokerId: number
-  /** `host:port` */
+  /** The broker's address, as `host:port`. */
   readonly address: string
 }
 

@@ -4,7 +4,7 @@ import type { TierInfo } from '../../protocol/body/tier-reports.ts'
 import { countText, spanText } from '../output/rows.ts'
 import { DISK_PERCENT } from './runtime-info.ts'
 
-/** Uploads count as late only after this many intervals. A healthy broker lags by one interval plus one upload. */
+/** Tiered storage counts as late only after this many upload intervals. A healthy broker lags by just over one. */
 const LAG_INTERVALS_MIN = 3
 
 /** Whether uploads to tiered storage lag too far behind. A `limitMs` of 0 means no limit. */
@@ -20,7 +20,7 @@ export function damagedObjectsText({ damagedObjects, firstDamage }: TierInfo): s
   return `${countText(damagedObjects, 'damaged or missing object')}. First: ${firstDamage}`
 }
 
-/** Whether this disk usage is intended, because it is within the target of healthy tiered storage. */
+/** Whether a high disk usage is normal, because it is within the usage target of working tiered storage. */
 export function isPlannedUsage(tier: TierInfo | undefined, percent: number): boolean {
   if (!tier?.isOn || tier.problem !== undefined) return false
   return percent <= tier.diskPercent && percent < DISK_PERCENT.critical

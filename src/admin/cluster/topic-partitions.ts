@@ -35,7 +35,7 @@ export async function pinnedPartitionsAt(
   return found?.isPinned ? found.map : undefined
 }
 
-/** Like `partitionsAt`, but also for a topic that has queues on other broker groups. */
+/** Fetches a topic's Kafka partitions from one broker, even if the topic has queues on other broker groups. */
 export async function describePartitionsAt(
   cluster: Cluster,
   address: string,
@@ -81,7 +81,7 @@ export function isIdentityMapping({ groups, places }: PartitionMap): boolean {
   return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
 }
 
-/** Ignores a refusal: RocketMQ and TernMQ before 0.12.0 lack the request, and a denied user cannot use the topic. */
+/** A `catch` handler that ignores a refused partition lookup: the broker is too old, RocketMQ, or denies the user. */
 function ignoreRefusal(error: unknown): undefined {
   if (isUnsupportedRequest(error) || isForbidden(error)) return undefined
   throw error

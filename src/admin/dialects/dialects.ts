@@ -14,11 +14,11 @@ type Subject = Partial<Record<NameKind, string>>
 /** Gives one command the dialects (naming and message conventions) of all protocols, and finds the enabled ones. */
 export class Dialects {
   readonly all: readonly Dialect[]
-  /** The stored names that the command acts on. A user may have rights only to these, and none to the cluster. */
+  /** The topic and group that the command acts on. A user may have rights only to these, and none to the cluster. */
   readonly subject: Subject = {}
   readonly #clock: Clock
   readonly #client: Client | undefined
-  #served: Promise<readonly Dialect[] | undefined> | undefined
+  #enabledDialects: Promise<readonly Dialect[] | undefined> | undefined
 
   /** @param client undefined for a command without a cluster */
   constructor(all: readonly Dialect[], clock: Clock, client: Client | undefined) {
@@ -29,12 +29,12 @@ export class Dialects {
 
   /** The dialects of the protocols that any broker listens for. Cached; undefined if no broker responds. */
   served(): Promise<readonly Dialect[] | undefined> {
-    this.#served ??= this.#fetchServed()
-    return this.#served
+    this.#enabledDialects ??= this.#fetchEnabledDialects()
+    return this.#enabledDialects
   }
 
   /** The dialects of the protocols that one broker listens for. Empty if the broker does not report them. */
-  async servedAt(address: string): Promise<readonly Dialect[]> {
+  async enabledDialectsAt(address: string): Promise<readonly Dialect[]> {
     const names = this.#client && (await this.#protocolsAt(new Cluster(this.#client), address))
     return names ? this.#dialectsNamed(names) : []
   }
@@ -48,7 +48,7 @@ export class Dialects {
     return undefined
   }
 
-  async #fetchServed(): Promise<Dialect[] | undefined> {
+  async #fetchEnabledDialects(): Promise<Dialect[] | undefined> {
     if (!this.#client) return undefined
     const cluster = new Cluster(this.#client)
     const addresses = await addressesOf(cluster, this.subject.topic)
@@ -81,7 +81,7 @@ export class Dialects {
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
       if (error.code === 'notSupported') return (await legacyProtocolsAt(cluster, address)) ?? []
-      // An older broker may deny an unknown request, so fall back to the earlier way of asking.
+      // An older broker may deny the protocol query as unknown, so fall back to the query that it supports.
       return isForbidden(error) ? legacyProtocolsAt(cluster, address) : undefined
     }
   }

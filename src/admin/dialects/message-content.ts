@@ -21,12 +21,12 @@ export function storedMessageOf(message: MessageExt): StoredMessage {
   return { properties: message.properties, body: () => bodyOf(message) }
 }
 
-/** The keys of a message that the key index has. */
+/** Returns a message's keys from its KEYS property, which the key index covers. */
 export function keysOf({ properties }: MessageExt): string[] {
   return (properties.get(PropertyName.KEYS) ?? '').split(' ').filter((key) => key !== '')
 }
 
-/** Whether a message has a key, in any protocol. */
+/** Whether a message has the key that the user typed, as a RocketMQ key or as a key of another protocol. */
 export function hasKey(dialects: Dialects, message: MessageExt, typed: string): boolean {
   if (keysOf(message).includes(typed)) return true
   const whole = message.properties.get(PropertyName.KEYS) ?? dialects.contentOf(storedMessageOf(message))?.key

@@ -13,7 +13,7 @@ export const STORED_NAME = /[\w%|-]+/g
 /** Matches names that people can read and type. Other names, which clients can choose, are shown as their alias. */
 const READABLE_NAME = /^[^\p{C}\s]+( [^\p{C}\s]+)*$/u
 
-/** Matches names that need no shell quotes. Only these replace aliases in sentences, which can contain commands. */
+/** Matches names that need no shell quotes. Only these are put into sentences, which can contain shell commands. */
 const SAFE_IN_COMMANDS = /^[\p{L}\p{N}_%][\p{L}\p{N}_%@+:./=-]*$/u
 
 /**
@@ -26,21 +26,21 @@ export class NameTranslator {
   readonly #warn: (text: string) => void
   /** Maps stored names to the user-facing names that this command has seen. */
   readonly #shownByStored = new Map<string, string>()
-  readonly #warned = new Set<string>()
+  readonly #printedWarnings = new Set<string>()
   /** The dialects of the protocols that the cluster serves. Undefined until loaded. */
-  #served: readonly Dialect[] | undefined
+  #enabledDialects: readonly Dialect[] | undefined
 
   constructor(dialects: Dialects, warn: (text: string) => void) {
     this.#dialects = dialects
     this.#warn = warn
   }
 
-  /** Asks which protocols the cluster serves. Most commands meet no alias, and need not ask. */
-  async load(): Promise<void> {
-    this.#served = await this.#dialects.served()
+  /** Fetches which protocols the cluster serves. Called only when a name may be an alias, which is rare. */
+  async loadDialects(): Promise<void> {
+    this.#enabledDialects = await this.#dialects.served()
   }
 
-  /** The input of a verb, with the stored names of its topics and groups. */
+  /** Returns a command's input with its topic and group names translated to the names that brokers store. */
   async storedInput(
     options: OptionTable,
     typed: Readonly<Record<string, unknown>>,
@@ -51,30 +51,30 @@ export class NameTranslator {
     for (const [option, name] of Object.entries(typed)) {
       const kind = KINDS_BY_FORM[options[option]?.form ?? '']
       if (!kind || typeof name !== 'string') continue
-      if (this.dialectOf(kind, name)) await this.load()
+      if (this.dialectOf(kind, name)) await this.loadDialects()
       input[option] = this.stored(kind, name)
     }
     return input
   }
 
-  /** The dialect that has an alias for a name. */
+  /** Returns the protocol dialect under which this name would be stored as an alias, if there is one. */
   dialectOf(kind: NameKind, name: string): Dialect | undefined {
     return this.#dialects.all.find(({ names }) => translateName(names?.aliasOf, kind, name))
   }
 
-  /** Returns the stored name for a typed one. Names of disabled protocols stay unchanged, so a typo creates nothing. */
+  /** Returns the stored name for a typed one. Makes no alias for a disabled protocol, so a typo creates no topic. */
   stored(kind: NameKind, typed: string): string {
     const dialect = this.dialectOf(kind, typed)
     const alias = this.#aliasOf(kind, typed)
-    if (!dialect || (this.#served?.includes(dialect) ?? true)) {
+    if (!dialect || (this.#enabledDialects?.includes(dialect) ?? true)) {
       this.#shownByStored.set(alias, typed)
       return alias
     }
-    if (!this.#warned.has(typed))
+    if (!this.#printedWarnings.has(typed))
       this.#warn(
         `No broker reports a port for ${dialect.title} clients. If you mean their ${kind} ${shellWord(typed)}, use its alias ${shellWord(alias)}.`,
       )
-    this.#warned.add(typed)
+    this.#printedWarnings.add(typed)
     return typed
   }
 
@@ -82,21 +82,21 @@ export class NameTranslator {
     return translateName(this.dialectOf(kind, typed)?.names?.aliasOf, kind, typed) ?? typed
   }
 
-  /** Whether a stored name may be an alias, so that `load` must run before `shownName`. */
+  /** Whether a stored name may be an alias, so that translating it requires the cluster's protocol list. */
   mayBeAlias(kind: NameKind, stored: string): boolean {
     return !this.#shownByStored.has(stored) && nameIn(this.#dialects.all, kind, stored) !== undefined
   }
 
-  /** Calls `load` if any of these names may be an alias. For commands that print names while they run. */
+  /** Fetches the cluster's protocols if any of these names may be an alias. For commands that stream their output. */
   async loadFor(kind: NameKind, names: readonly unknown[]): Promise<void> {
-    if (names.some((name) => this.mayBeAlias(kind, String(name)))) await this.load()
+    if (names.some((name) => this.mayBeAlias(kind, String(name)))) await this.loadDialects()
   }
 
   shownName(kind: NameKind, stored: string): string {
     const known = this.#shownByStored.get(stored)
     // A topic and a group can share a stored name, so check that the cached name is valid for this kind.
     if (known !== undefined) return this.#aliasOf(kind, known) === stored ? known : stored
-    const name = nameIn(this.#served ?? [], kind, stored)
+    const name = nameIn(this.#enabledDialects ?? [], kind, stored)
     if (name !== undefined) this.#shownByStored.set(stored, name)
     return name ?? stored
   }
@@ -127,7 +127,7 @@ export class NameTranslator {
   }
 }
 
-/** Returns the user-facing name for an alias, only if it maps back to that alias: users type what they see. */
+/** Returns the user-facing name for an alias, but only if typing that name would give the same alias again. */
 function nameIn(dialects: readonly Dialect[], kind: NameKind, alias: string): string | undefined {
   for (const { names } of dialects) {
     const name = translateName(names?.nameOf, kind, alias)

@@ -14,7 +14,7 @@ export interface QueueRange {
   readonly count: number
   /** Whether all messages with one key choose among the same queues of one broker. */
   readonly keepsKeysTogether: boolean
-  /** Set only for a topic whose partitions are spread over several brokers. */
+  /** The topic's Kafka partition layout. Set only if its partitions are spread over several brokers. */
   readonly partitions?: PartitionRange | undefined
 }
 
@@ -77,7 +77,7 @@ export class Partitioning {
       : undefined
   }
 
-  /** Whether the cluster serves a protocol. True if no broker responds, as partitioning by key harms no consumer. */
+  /** Whether the cluster serves a protocol. Assumed if no broker responds, because partitioning by key is harmless. */
   async #isServed(dialect: Dialect): Promise<boolean> {
     return (
       this.isProtocolChosen ||

@@ -13,10 +13,10 @@ const NAME_CELLS: ReadonlyMap<string, NameKind> = new Map([
   ['group', 'group'],
 ])
 
-/** Cells that are lists of rows. */
+/** The names of the output cells that hold lists of nested rows. */
 const LIST_CELLS: ReadonlySet<string> = new Set(['groupList', 'topicList', 'subscriptionList'])
 
-/** The cells that hold free text with names in it. They never contain message content. */
+/** The output cells with free text in which topic and group names are translated. None has message content. */
 const TEXT_CELLS: ReadonlySet<string> = new Set([
   'groups',
   'topics',
@@ -27,7 +27,7 @@ const TEXT_CELLS: ReadonlySet<string> = new Set([
   'command',
 ])
 
-/** Matches audit subjects that name a topic or group. The subject of a permission is a user instead. */
+/** Matches the subject of an audit log entry if it names a topic or group, as opposed to a user. */
 const TOPIC_OR_GROUP_SUBJECT = /^(Topic|Group):/
 
 type Names = Pick<NameTranslator, 'shownName' | 'translateText'>
@@ -53,7 +53,7 @@ export async function translateOutput(spelling: NameTranslator, output: Output):
     return stored
   }
   withShownNames({ shownName: search, translateText: (text) => text }, output)
-  if (mayHaveAlias) await spelling.load()
+  if (mayHaveAlias) await spelling.loadDialects()
   return withShownNames(spelling, output)
 }
 

@@ -23,7 +23,7 @@ interface RespondingBroker {
   readonly info: Info
 }
 
-/** The address at which this command reaches a broker, if it is not the one that clients get. */
+/** The address at which this command reaches a broker, if it differs from the one advertised to clients. */
 export function directAddressOf(cluster: Cluster, address: string): string | undefined {
   const direct = listedBrokerOf(cluster, address)?.direct
   return direct === address ? undefined : direct
@@ -89,7 +89,7 @@ export function adviceForUnreachable(cluster: Cluster, address: string, error: u
 }
 
 /**
- * Advises which setting fixes an address that is unreachable from here. The NameServer's host is known to work.
+ * Advises which setting fixes a broker address that is unreachable from here, although the NameServer is reachable.
  * @param connects whether another server answers at the address, so that its port is the likely mistake
  */
 export function adviceFor(
@@ -103,7 +103,7 @@ export function adviceFor(
   const isHostRight = isLocal ? isKnownLocal : connects || host === known
   const advice = 'give it the host and port at which clients reach it'
   if (isHostRight) return `${advice}: try ${setting}=${host}:PORT, with the port that its container publishes`
-  // A loopback address would work for this command, but for no other machine.
+  // Do not suggest a loopback address: it would work for this command, but for no other machine.
   if (isKnownLocal)
     return (
       `${advice}: if it runs in a container, try ${setting}=HOST:PORT, with the port that the container publishes. ` +
@@ -140,7 +140,7 @@ function listedBrokerOf({ client }: Cluster, address: string): ListedBroker | un
   return toolConnections.get(client)?.direct?.listed(address)
 }
 
-/** Describes the responding broker if it is not the registered one. Only TernMQ NameServers track process identity. */
+/** Describes the broker that answers at an address if it is not the registered one. Needs a TernMQ NameServer. */
 function describeWrongBroker(
   info: Info,
   address: string,

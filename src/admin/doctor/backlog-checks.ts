@@ -3,9 +3,9 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { unreadAgeMs } from '../groups/group-progress.ts'
 import { countText, spanText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'
-import { type Backlog, type BrokerGroups, backlogsAt } from './broker-groups.ts'
+import { type Backlog, type BrokerWithGroups, backlogsAt } from './broker-groups.ts'
 import type { Report } from './report.ts'
 
 const HOUR_MS = 3_600_000
@@ -13,12 +13,10 @@ const HOUR_MS = 3_600_000
 /** A backlog counts as growing if its newest message is younger than this. */
 const GROWING_MS = 10 * 60_000
 
-/** Unread messages are reported when they have reached this share of their retention. */
+/** Unread messages are reported as expiring once their age reaches this fraction of their retention time. */
 const EXPIRING_SHARE = 2 / 3
 
-/**
- * How long to watch a backlog. Consumers without heartbeats, as behind a proxy, move their offsets within this time.
- */
+/** How long to watch if a group's offsets move, which reveals consumers without heartbeats, as behind a proxy. */
 const WATCH_MS = 1000
 
 interface AgedBacklog extends Backlog {
@@ -32,10 +30,12 @@ interface AgedBacklog extends Backlog {
 /** Finds groups without consumers whose backlog grows, and messages that will expire unread. */
 export async function checkBacklogs(
   context: VerbContext,
-  broker: BrokerGroups,
+  broker: BrokerWithGroups,
   report: Report,
 ): Promise<void> {
-  const backlogs = await mapConcurrently(broker.backlogs, (backlog) => withAges(context, broker, backlog))
+  const backlogs = await mapConcurrently(broker.backlogs, (backlog) =>
+    withMessageAges(context, broker, backlog),
+  )
   const deserted = backlogs.filter(
     ({ group, newestMs }) => newestMs < GROWING_MS && !broker.consumers.has(group),
   )
@@ -43,7 +43,7 @@ export async function checkBacklogs(
     report(
       `backlog of group ${group}`,
       `grows, and no consumer is connected: ${countText(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
-      `start its consumers. If the group is no longer needed, run ${ternmq('group', 'delete', group, '--offsets')}`,
+      `start its consumers. If the group is no longer needed, run ${ternmqCommand('group', 'delete', group, '--offsets')}`,
     )
   const setting = broker.tier?.isOn ? 'tieredStoreFileReservedTime' : 'fileReservedTime'
   const reservedMs = broker.tier?.keptMs ?? Number(broker.config.get('fileReservedTime')) * HOUR_MS
@@ -53,20 +53,20 @@ export async function checkBacklogs(
     const longer =
       retentionMs === undefined
         ? `ternmq broker set ${setting} HOURS`
-        : ternmq('topic', 'create', topic, '--retention', 'TIME')
+        : ternmqCommand('topic', 'create', topic, '--retention', 'TIME')
     const when = oldestMs < keptMs ? `in ${spanText(keptMs - oldestMs)}` : 'now'
     report(
       `backlog of group ${group}`,
       `will expire unread: ${countText(lag, 'message')} of ${topic} on ${broker.brokerName}. The oldest is ${spanText(oldestMs)} old, and can be deleted ${when}`,
       `${broker.consumers.has(group) ? 'add' : 'start its'} consumers, or keep messages longer: ${longer}. ` +
-        `If they are not needed, run ${ternmq('offset', 'skip', group, topic)}`,
+        `If they are not needed, run ${ternmqCommand('offset', 'skip', group, topic)}`,
     )
   }
 }
 
-async function withAges(
+async function withMessageAges(
   { clock, cluster }: VerbContext,
-  { address }: BrokerGroups,
+  { address }: BrokerWithGroups,
   backlog: Backlog,
 ): Promise<AgedBacklog> {
   const { group, topic } = backlog
@@ -88,7 +88,7 @@ async function withAges(
 /** Waits briefly, then returns the backlogs whose consumer offsets have not moved. */
 async function stalledBacklogs(
   context: VerbContext,
-  { address }: BrokerGroups,
+  { address }: BrokerWithGroups,
   backlogs: readonly AgedBacklog[],
 ): Promise<AgedBacklog[]> {
   if (backlogs.length === 0) return []

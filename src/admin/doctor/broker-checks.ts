@@ -11,7 +11,7 @@ import type { Report } from './report.ts'
 /** Clock skew up to this size is harmless and not reported. Brokers report their time in seconds. */
 const CLOCK_SKEW_MS_MAX = 5000
 
-/** Share of the request queue above which a broker is reported as overloaded. */
+/** The fill ratio of its request queue above which a broker is reported as overloaded. */
 const QUEUE_SHARE_MAX = 0.8
 
 /** Advice for a Raft member with a damaged store, which `ternmq store rebuild` refuses to repair. */
@@ -81,7 +81,7 @@ export function checkBroker(
     report(`state of ${brokerName}`, 'not active', 'check its log')
 }
 
-/** Checks the store. Brokers report these values only if there is a problem. */
+/** Reports the store problems in a broker's runtime info, which has such entries only if something is wrong. */
 function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, report: Report): void {
   const refusal = info.get('messagesRefused')
   if (refusal !== undefined) {

@@ -16,12 +16,12 @@ export interface Backlog {
   readonly group: string
   readonly topic: string
   readonly lag: number
-  /** Sum of the group's offsets. It rises while somebody consumes. */
+  /** Sum of the group's committed offsets, which rises while the group consumes. */
   readonly position: number
 }
 
 /** The consumer groups of a broker, without its system groups. */
-export interface BrokerGroups extends BrokerAddress {
+export interface BrokerWithGroups extends BrokerAddress {
   readonly config: ReadonlyMap<string, string>
   readonly tier: TierInfo | undefined
   readonly names: readonly string[]
@@ -31,7 +31,7 @@ export interface BrokerGroups extends BrokerAddress {
 }
 
 /** @throws ClientError */
-export async function groupsAt(cluster: Cluster, broker: BrokerAddress): Promise<BrokerGroups> {
+export async function groupsAt(cluster: Cluster, broker: BrokerAddress): Promise<BrokerWithGroups> {
   const { address } = broker
   const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
   const { backlogs, names } = await backlogsAt(cluster, address)
@@ -48,7 +48,7 @@ export async function groupsAt(cluster: Cluster, broker: BrokerAddress): Promise
 export async function backlogsAt(
   cluster: Cluster,
   address: string,
-): Promise<Pick<BrokerGroups, 'backlogs' | 'names'>> {
+): Promise<Pick<BrokerWithGroups, 'backlogs' | 'names'>> {
   const names = new Set<string>()
   const backlogs: Backlog[] = []
   for await (const { consumeStats } of progressPagesAt(cluster, address, false)) {

@@ -18,7 +18,7 @@ export async function checkCatalogue({ clock, cluster, notify }: VerbContext, re
   const warn = (text: string): void => report('cluster', text, 'run: ternmq cluster groups', 'skipped')
   const survey = new ReportingCluster({ clock, cluster, notify, warn })
   for (const { command, finding, kind } of await catalogueProblems(survey, {})) {
-    // A catalogue kept by a single broker is no failure: two machines are too few for a Raft group.
+    // Do not fail if a single broker keeps the catalogue: a cluster of two machines cannot have a Raft group.
     const result = kind === 'singleKeeper' ? 'skipped' : undefined
     report('cluster', finding, REMEDIES[kind] ?? `run: ${command}`, result)
   }

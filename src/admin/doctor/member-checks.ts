@@ -1,5 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
-import { type ConsumerConnection, contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import { type ConsumerConnection, mismatchAdvice } from '../../protocol/body/consumer-connection.ts'
 import {
   decodeMessageRequestModeTable,
   type MessageRequestModeTable,
@@ -9,13 +9,13 @@ import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { countText } from '../output/rows.ts'
-import type { BrokerGroups } from './broker-groups.ts'
+import type { BrokerWithGroups } from './broker-groups.ts'
 import type { Report } from './report.ts'
 
-/** Checks the connected members of all consumer groups. Most groups have the same members at all brokers. */
+/** Checks the connected members of all consumer groups, across all brokers. */
 export async function checkMembers(
   cluster: Cluster,
-  brokers: readonly BrokerGroups[],
+  brokers: readonly BrokerWithGroups[],
   report: Report,
 ): Promise<void> {
   const reported = new Set<string>()
@@ -27,7 +27,7 @@ export async function checkMembers(
     const modes = await requestModes(cluster, broker)
     await mapConcurrently([...broker.consumers], async ([group, consumers]) => {
       for (const { kind, text } of consumers.contradictions ?? []) {
-        const { effect, todo } = contradictionAdvice[kind]
+        const { effect, todo } = mismatchAdvice[kind]
         once(`members of group ${group}`, `contradict each other: ${text}. ${effect}`, todo)
       }
       const isPopping = (topic: string): boolean =>
@@ -48,7 +48,7 @@ async function checkIdleMembers(
   const topics = [...subscriptionTable.keys()].filter((topic) => !isRetryTopic(topic))
   const isShared =
     messageModel === 'BROADCASTING' || consumeType === 'CONSUME_POP' || topics.some(of.isPopping)
-  // Count only pulling members. 5.x clients pop, and together need just one queue that the others leave to them.
+  // Count only members that pull, as each needs its own queue. All popping (5.x) members can share one queue.
   const pulling = new Set(connections.filter(({ protocol }) => !protocol).map(({ clientId }) => clientId))
     .size
   if (isShared || members < 2 || pulling === 0) return
@@ -75,7 +75,10 @@ async function queueCount(cluster: Cluster, topic: string): Promise<number> {
   }
 }
 
-async function requestModes(cluster: Cluster, { address }: BrokerGroups): Promise<MessageRequestModeTable> {
+async function requestModes(
+  cluster: Cluster,
+  { address }: BrokerWithGroups,
+): Promise<MessageRequestModeTable> {
   try {
     const { body } = await cluster.broker(address, RequestCode.GET_ALL_MESSAGE_REQUEST_MODE)
     return decodeMessageRequestModeTable(body)

@@ -38,7 +38,7 @@ export async function checkMasters(
   }
 }
 
-/** Checks that all NameServers have the same brokers, as clients may use any of them. */
+/** Checks that all NameServers list the same brokers, as clients may use any NameServer. */
 export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<void> {
   const known = new Map<string, string>()
   const down = new Set<string>()
@@ -71,7 +71,7 @@ export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<v
 }
 
 /**
- * Reports the NameServers where a broker cannot register, including ones that this command can reach or does not know.
+ * Reports the NameServers at which a broker says that it cannot register, even if this command can reach them.
  * @param info the broker's runtime information
  */
 export function checkRegistrations(name: string, info: ReadonlyMap<string, string>, report: Report): void {
@@ -92,7 +92,7 @@ function brokersIn({ brokerAddrTable }: ClusterInfo): string {
   return addresses.sort().join(', ')
 }
 
-/** Reports a broker name conflict. `at.holder` is registered under the name, and `at.out` was refused. */
+/** Reports two brokers with the same name: `at.holder` is registered, and `at.out` was refused. */
 export async function reportNameConflict(
   cluster: Cluster,
   brokerName: string,
@@ -141,7 +141,7 @@ export async function checkNameConflicts(
   }
 }
 
-/** Asks a refused broker which address holds its name. Undefined if it is gone: its entry outlives a crash. */
+/** Asks a broker that could not register which address has taken its name. Undefined if that broker is gone. */
 async function holderOfName(cluster: Cluster, address: string): Promise<string | undefined> {
   try {
     return (await runtimeInfo(cluster, address)).get(SAME_NAME_INFO)

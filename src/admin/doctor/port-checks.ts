@@ -50,14 +50,14 @@ export async function checkPorts(
     if (offReason !== undefined) report(what, `is off, so ${checks.clients} cannot connect: ${offReason}`)
     const address = info.get(checks.addressKey)
     if (address === undefined) continue
-    const { finding, isSkipped, todo } = await verdictOf(context, broker, checks, { address, protocol })
+    const { finding, isSkipped, todo } = await portVerdictOf(context, broker, checks, { address, protocol })
     report(what, finding, todo, isSkipped ? 'skipped' : undefined)
     const warning = checks.warningKey && info.get(checks.warningKey)
     if (warning) report(`${checks.title} settings of ${name}`, `Warning: ${warning}`)
   }
 }
 
-/** Reports the brokers that lack a port which the clients of other brokers need. */
+/** Reports the brokers that do not listen for a protocol although other brokers of the cluster do. */
 export function checkPortCoverage(
   { dialects }: VerbContext,
   brokers: readonly BrokerWithInfo[],
@@ -84,7 +84,7 @@ export function isRaftMemberStable(before: RaftStatus, after: RaftStatus | undef
     .every((member) => member.problem === '' && !hasSlowDisk(member))
 }
 
-async function verdictOf(
+async function portVerdictOf(
   context: VerbContext,
   broker: ProbedBroker,
   checks: PortChecks,
@@ -121,7 +121,7 @@ async function verdictOf(
   return { finding: `${finding}. Only ${clients} need it`, todo: `for ${clients}, ${todo}`, isSkipped: true }
 }
 
-/** Whether a protocol's port must be reachable. Many clusters do not use a default port, and firewall it. */
+/** Whether a protocol's port must be reachable: only if it is configured, as unused default ports are firewalled. */
 async function isPortRequired(
   cluster: Cluster,
   broker: BrokerAddress,
@@ -140,9 +140,7 @@ async function settingsOf(
   return parseJavaProperties(body.toString())
 }
 
-/**
- * Returns a remark with the addresses that routes list for a master or Raft group, if they differ from the broker's.
- */
+/** Returns a remark if the NameServer routes list other addresses for this protocol than the broker advertises. */
 async function routeNote(
   cluster: Cluster,
   broker: BrokerAddress,

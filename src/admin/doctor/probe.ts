@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { messageOf } from '../../base/errors.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { toolTlsNets } from '../../client/cluster/tool-connections.ts'
-import { MARK_BYTES } from '../../protocol/model/port-checks.ts'
+import { PROBE_ID_BYTES } from '../../protocol/model/port-checks.ts'
 import { certificateAdvice } from '../cluster/certificate-advice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
@@ -38,18 +38,18 @@ export async function probePort(
   { address, broker, encode, marksKey }: ProbedPort,
 ): Promise<string | undefined> {
   const occasion = `${broker} ${clock.nowMs()} ${clock.monoMs()}`
-  const mark = createHash('sha256').update(occasion).digest().toString('hex', 0, MARK_BYTES)
+  const mark = createHash('sha256').update(occasion).digest().toString('hex', 0, PROBE_ID_BYTES)
   try {
     await reach(endpointOf(address), encode(mark))
   } catch (error) {
     return `does not connect from here: ${messageOf(error)}`
   }
   const marks = (await extendedInfo(cluster, broker)).get(marksKey)
-  // Older releases do not record probe tokens, so they pass.
+  // Older releases do not record the tokens of port probes, so the check counts as passed.
   return marks === undefined || marks.includes(mark) ? undefined : NOT_THIS_BROKER
 }
 
-/** Like `probePort`, but tries TLS first if the command uses it. A broker that enforces TLS warns of a plain probe. */
+/** Probes a port, with TLS first if the command uses TLS, as a TLS-only broker logs a warning for a plain probe. */
 export async function probePortTlsFirst(context: VerbContext, port: ProbedPort): Promise<string | undefined> {
   const secured = withTls(context)
   return secured && (await probePort(secured, port)) === undefined ? undefined : probePort(context, port)

@@ -38,12 +38,12 @@ export async function checkRefusedTopics(
     if (!checks?.refusedTopics) continue
     const { key, portSetting } = checks.refusedTopics
     for (const topic of info.get(key)?.split(' ') ?? [])
-      if (topic !== '') await checkRefused(context, { address, topic, own, checks, portSetting }, report)
+      if (topic !== '') await checkRefusedTopic(context, { address, topic, own, checks, portSetting }, report)
   }
 }
 
-/** Reports one refused topic, unless it has since been repaired or deleted. */
-async function checkRefused(context: VerbContext, refusal: Refusal, report: Report): Promise<void> {
+/** Reports a topic that a broker refuses to a protocol's clients, unless it has since been repaired or deleted. */
+async function checkRefusedTopic(context: VerbContext, refusal: Refusal, report: Report): Promise<void> {
   const { address, checks, own, topic } = refusal
   const route = await routeOf(context.cluster, topic)
   const what = `topic ${topic} for ${checks.clients}`
@@ -77,7 +77,7 @@ async function remedyForSpread(
     !isHere &&
     others.length === 1 &&
     (await cluster.brokers()).find(({ brokerName }) => brokerName === others[0])
-  if (only && (await dialects.servedAt(only.address)).some((each) => each.checks === checks))
+  if (only && (await dialects.enabledDialectsAt(only.address)).some((each) => each.checks === checks))
     return `connect its ${checks.clients} to the ${portSetting} of ${only.brokerName}, or ${JOIN_CATALOGUE_ADVICE}`
   return `set ${portSetting} at ${others.join(', ')}, and ${JOIN_CATALOGUE_ADVICE}. ${singleBrokerAdvice(own)}`
 }

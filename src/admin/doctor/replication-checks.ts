@@ -2,7 +2,7 @@ import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { keepsMessagesAt } from '../../protocol/model/group-features.ts'
+import { keepsMessagesWhenFull } from '../../protocol/model/group-features.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
@@ -21,7 +21,7 @@ import { hostOf } from '../topology/replication/slave-entries.ts'
 import { isResponseTimeout, SLOW_BROKER_ADVICE } from './address-checks.ts'
 import type { Report } from './report.ts'
 
-const FILE_SIZE = 'mappedFileSizeCommitLog'
+const LOG_FILE_SIZE_SETTING = 'mappedFileSizeCommitLog'
 
 /** Checks masters, slaves and Raft groups. Reports nothing about a master that needs no slaves. */
 export async function checkReplication(
@@ -30,7 +30,7 @@ export async function checkReplication(
   report: Report,
 ): Promise<void> {
   const groups = await replicationGroups(cluster, clock, [...all, ...(await fencedMembers(cluster, all))])
-  // Skip groups whose members all deny access: another check reports that, and their roles are only guessed.
+  // Skip broker groups whose members all deny access, as their roles are unknown. Another check reports them.
   const isShown = ({ members, raft }: ReplicationGroup): boolean =>
     raft !== undefined || !members.every(({ problem }) => problem.startsWith(ACCESS_DENIED_PREFIX))
   for (const group of groups.filter(isShown)) {
@@ -38,7 +38,7 @@ export async function checkReplication(
       for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
       continue
     }
-    checkCopies(group, report)
+    checkSyncReplicas(group, report)
     checkReplicaCount(group, report)
     const hasMaster = group.members.some(({ role }) => role !== undefined && role !== 'SLAVE')
     const slaves = group.members.filter(({ role }) => role === 'SLAVE')
@@ -54,8 +54,8 @@ export async function checkReplication(
   }
 }
 
-/** Checks whether a SYNC_MASTER waits for as many slaves as there are. */
-function checkCopies(group: ReplicationGroup, report: Report): void {
+/** Checks that a SYNC_MASTER's sends wait for a slave, and that it has as many slaves as they wait for. */
+function checkSyncReplicas(group: ReplicationGroup, report: Report): void {
   const { brokerName, copiesNeeded, members } = group
   if (!members.some(({ role }) => role === 'SYNC_MASTER')) return
   const what = `copies of ${brokerName}`
@@ -179,7 +179,8 @@ function checkSafeSettings(
 /** Lists the durability settings that a replica lacks. A slave needs them too, because it can be promoted. */
 function safeSettingsLacking({ features, role }: GroupMember, settings: Settings): string[] {
   const forcibly = settings.get('cleanFileForciblyEnable')
-  const isDeleting = forcibly === 'auto' ? !(features && keepsMessagesAt(features)) : forcibly === 'true'
+  const isDeleting =
+    forcibly === 'auto' ? !(features && keepsMessagesWhenFull(features)) : forcibly === 'true'
   return [
     role === 'ASYNC_MASTER' && 'brokerRole=SYNC_MASTER',
     Number(settings.get('inSyncReplicas')) < 2 && 'inSyncReplicas=2',
@@ -196,14 +197,14 @@ function checkFileSizes(
 ): void {
   const sizes = new Map<string, string>()
   for (const [{ address }, settings] of all) {
-    const size = settings.get(FILE_SIZE)
+    const size = settings.get(LOG_FILE_SIZE_SETTING)
     if (size !== undefined) sizes.set(address, size)
   }
   if (new Set(sizes.values()).size <= 1) return
   const finding = [...sizes].map(([address, size]) => `${size} at ${address}`).join(', ')
   report(
     `files of ${group.brokerName}`,
-    `${FILE_SIZE} differs: ${finding}`,
+    `${LOG_FILE_SIZE_SETTING} differs: ${finding}`,
     'slaves need that of the master. Stop the slave, correct the setting, and start it with an empty store',
   )
 }

@@ -10,7 +10,7 @@ export const RUN_OUTSIDE_REMEDY = 'run ternmq doctor where the clients run, outs
  */
 export type Report = (what: string, finding: string, todo?: string, result?: 'skipped') => void
 
-/** The finding for an address that cannot be tested, because the command runs beside the broker. */
+/** Explains that a broker's advertised address cannot be tested, because doctor runs beside the broker. */
 export function untestedText(gets: string, problem: string, direct: string): string {
   return (
     `not tested: ${gets}, which ${problem}. This command runs beside the broker, and uses ${direct}. ` +

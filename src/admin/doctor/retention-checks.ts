@@ -7,7 +7,7 @@ import { topicSizesAt } from '../reports/broker-reports.ts'
 import type { BrokerWithInfo } from './port-checks.ts'
 import type { Report } from './report.ts'
 
-/** Reports the largest topics that are not deleted when the disk is full, and settings that keep an older behaviour. */
+/** Lists the largest topics that a full disk does not shorten, and topic settings that keep a legacy behaviour. */
 export async function checkRetention(
   cluster: Cluster,
   master: BrokerWithInfo,
@@ -19,7 +19,7 @@ export async function checkRetention(
     .flatMap(({ retention, sizeBytes = 0, topic }) =>
       retention?.isOwn ? `${topic} ${sizeText(sizeBytes)} (${retentionText(retention)})` : [],
     )
-  // Skip this with tiered storage, where a full disk deletes nothing of any topic.
+  // Skip the list of such topics with tiered storage, where a full disk deletes no topic's messages.
   if (own.length > 0 && !tierInfoOf(master.info)?.isOn)
     report(
       `retention on ${master.brokerName}`,

@@ -63,7 +63,7 @@ class RoundTrip {
 
   async run(): Promise<{ finding: string; todo: string }> {
     try {
-      await this.#prepare()
+      await this.#createTestTopic()
       return { finding: `was sent and received in ${(await this.#sendAndRead()).toFixed(1)} ms`, todo: '' }
     } catch (error) {
       if (error instanceof StalledStepError) return { finding: error.message, todo: error.todo }
@@ -80,17 +80,17 @@ class RoundTrip {
     }
   }
 
-  /** Creates the topic, and waits until clients would get its queue. */
-  async #prepare(): Promise<void> {
+  /** Creates the test topic, and waits until its queue appears in the route. */
+  async #createTestTopic(): Promise<void> {
     const { brokerName } = this.#master
-    this.hasFound = (await this.#permission()) !== undefined && !(await this.#isRouteStale())
+    this.hasFound = (await this.#routePermission()) !== undefined && !(await this.#isRouteStale())
     if (!this.hasFound) {
       this.#step = `create topic ${DOCTOR_TOPIC}`
       await this.#context.cluster.client.admin.createTopic({ topic: DOCTOR_TOPIC, queueCount: 1, brokerName })
       this.hasCreated = true
     }
     this.#step = `get the route of topic ${DOCTOR_TOPIC}`
-    const perm = await this.#pollUntil(() => this.#permission())
+    const perm = await this.#pollUntil(() => this.#routePermission())
     if (perm === undefined)
       throw new StalledStepError(
         `the NameServer has no route of the new topic ${DOCTOR_TOPIC}, so clients would not find new topics`,
@@ -103,7 +103,7 @@ class RoundTrip {
     )
   }
 
-  /** Whether the test topic's route is left over: RocketMQ keeps it if the last test used another NameServer. */
+  /** Whether the route of the deleted test topic still exists, as on RocketMQ after a test via another NameServer. */
   async #isRouteStale(): Promise<boolean> {
     try {
       return (await this.#context.cluster.topicConfig(this.#master.address, DOCTOR_TOPIC)) === undefined
@@ -135,7 +135,7 @@ class RoundTrip {
   }
 
   /** The permissions of this broker's queues in the route. Undefined if it has none. */
-  async #permission(): Promise<number | undefined> {
+  async #routePermission(): Promise<number | undefined> {
     try {
       const { queueDatas } = await this.#context.cluster.client.admin.route(DOCTOR_TOPIC)
       return queueDatas.find(({ brokerName }) => brokerName === this.#master.brokerName)?.perm

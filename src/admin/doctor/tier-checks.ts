@@ -19,7 +19,7 @@ export async function checkTiers(
   { informed, isReadOnly }: { readonly informed: readonly BrokerWithInfo[]; readonly isReadOnly: boolean },
   report: Report,
 ): Promise<void> {
-  checkUrls(informed, report)
+  checkBucketUrls(informed, report)
   const checked = await mapConcurrently(informed, async ({ address, brokerId, brokerName, info }) => {
     const tier = tierInfoOf(info)
     const name = brokerId === 0 ? brokerName : `${brokerName} (id ${brokerId})`
@@ -34,7 +34,7 @@ export async function checkTiers(
         failure,
         "check the bucket, and the broker's tieredStore settings and credentials",
       )
-    report(`tiered storage of ${name}`, ...stateOf(tier))
+    report(`tiered storage of ${name}`, ...tierFindingOf(tier))
     if (tier.damagedObjects > 0)
       report(
         `objects of ${name}`,
@@ -74,7 +74,7 @@ async function requestTierCheck(cluster: Cluster, address: string, isReadOnly: b
   }
 }
 
-function stateOf(tier: TierInfo): [finding: string, todo: string] {
+function tierFindingOf(tier: TierInfo): [finding: string, todo: string] {
   const { archiveBytes, historyBytes, isOn, problem, role } = tier
   if (!isOn)
     return [
@@ -93,7 +93,7 @@ function stateOf(tier: TierInfo): [finding: string, todo: string] {
   ]
 }
 
-function checkUrls(informed: readonly BrokerWithInfo[], report: Report): void {
+function checkBucketUrls(informed: readonly BrokerWithInfo[], report: Report): void {
   const urlOf = ({ info }: BrokerWithInfo): string => tierInfoOf(info)?.url ?? 'none'
   for (const name of new Set(informed.map(({ brokerName }) => brokerName))) {
     const replicas = informed.filter(({ brokerName }) => brokerName === name)

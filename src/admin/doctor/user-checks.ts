@@ -5,7 +5,7 @@ import { weakDenials } from '../users/weak-denials.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Report } from './report.ts'
 
-/** Checks that all servers have the same catalogue, users and policies, and names each Deny that leaves access open. */
+/** Checks that all servers have the same catalogue, users and policies. Reports Deny policies that block too little. */
 export async function checkUsers(
   context: VerbContext,
   masters: readonly BrokerAddress[],
@@ -21,7 +21,7 @@ export async function checkUsers(
         `compare the servers: ${command}. For a NameServer, add --broker with its address`,
       )
   const weak = await Promise.all(masters.map(({ address }) => weakDenials(context.cluster, address)))
-  // Such policies can be intentional, so they do not fail the command.
+  // A Deny that leaves some access open can be intentional, so it does not fail the command.
   for (const [finding, todo] of new Map(weak.flat().map((each) => [each.finding, each.todo])))
     report('policies', finding, `if that is not intended, ${todo}`, 'skipped')
 }

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]/g
+const JSON_TOKEN_PATTERN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]/g
 
 /**
  * The members of a JSON object, with their values as they are written: `JSON.parse` would round an id
@@ -13,18 +13,18 @@ export function jsonMembers(json: string, what: string): [name: string, value: s
   const members: [string, string][] = []
   let [depth, from] = [0, 0]
   let name: string | undefined
-  for (const { 0: token, index } of json.matchAll(TOKEN)) {
+  for (const { 0: token, index } of json.matchAll(JSON_TOKEN_PATTERN)) {
     if (depth === 1 && (token === ',' || token === '}') && name !== undefined) {
       members.push([name, json.slice(from, index).trim()])
       name = undefined
     } else if (depth === 1 && token === ':') from = index + 1
     else if (depth === 1 && token.startsWith('"')) name ??= JSON.parse(token)
-    depth += DEPTH_CHANGE[token.charAt(0)] ?? 0
+    depth += DEPTH_CHANGE_BY_TOKEN[token.charAt(0)] ?? 0
   }
   return members
 }
 
-const DEPTH_CHANGE: Readonly<Record<string, number>> = { '{': 1, '[': 1, '}': -1, ']': -1 }
+const DEPTH_CHANGE_BY_TOKEN: Readonly<Record<string, number>> = { '{': 1, '[': 1, '}': -1, ']': -1 }
 
 /** Converts a raw JSON value to text: a string is unquoted, `null` is empty, and anything else stays as written. */
 export function jsonText(value: string): string {

@@ -13,7 +13,7 @@ const FIELDS = [
 /** A message field in an input file: a CSV column or a JSON key. */
 export type Field = (typeof FIELDS)[number]
 
-const FIELD_BY_PLAIN_NAME: ReadonlyMap<string, Field> = new Map([
+const FIELD_BY_NORMAL_NAME: ReadonlyMap<string, Field> = new Map([
   ...FIELDS.map((field) => [plainName(field), field] as const),
   ['tags', 'tag'],
   ['key', 'keys'],
@@ -31,7 +31,7 @@ export interface FileMessage extends Omit<Message, 'topic'> {
 
 /** Finds the message field for a column name, ignoring letter case, `_` and spaces. */
 export function fieldOf(name: string): Field | undefined {
-  return /^[\w -]+$/.test(name) ? FIELD_BY_PLAIN_NAME.get(plainName(name)) : undefined
+  return /^[\w -]+$/.test(name) ? FIELD_BY_NORMAL_NAME.get(plainName(name)) : undefined
 }
 
 /** Builds the error text for an unknown field. `advice` says what to do if the name is not a typo. */
@@ -60,7 +60,7 @@ export function fileMessageOf(
     ...(keys && { keys: keys.split(/\s+/) }),
     ...(hashKey && { hashKey }),
     ...(flag && { flag: numberOf('flag', flag, { min: -(2 ** 31), max: 2 ** 31 - 1 }) }),
-    // A delay level of 0 means no delay, as spreadsheets write it.
+    // Treat a delay level of 0 as no delay, because spreadsheets write 0 for an unset number.
     ...nonZero('delayLevel', level, { ...DELAY_LEVELS, min: 0 }),
     ...nonZero('delayMs', delay, { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'ms' }),
     ...(at && { deliverAtMs: timeOf(at, nowMs) }),
@@ -110,7 +110,7 @@ function numberOf(field: Field, text: string, bounds: AmountBounds): number {
 }
 
 function timeOf(text: string, nowMs: number): number {
-  // Reject small numbers: they are spreadsheet day counts, not times in 1970.
+  // Reject a small number as a time: it is a spreadsheet's day count, not milliseconds since 1970.
   const ms = /^\d{1,9}$/.test(text) ? Number.NaN : timeMs(text, nowMs)
   if (!Number.isNaN(ms)) return ms
   throw invalidParameterError(`deliverAt must be a time such as 2026-12-18 18:00, got ${quotedExcerpt(text)}`)

@@ -10,7 +10,7 @@ import type { Value, VerbContext } from '../verb.ts'
 import { kafkaTransactionsAt } from './kafka-transactions.ts'
 import type { QueueReader, UnresponsiveBrokers } from './queue-reader.ts'
 
-/** Minimum age of an open transaction that is reported as blocking. A busy producer always has a younger one open. */
+/** Minimum age of an open transaction to be reported as blocking. Short ones are normal for a busy producer. */
 export const LONG_TRANSACTION_MS = 10_000
 
 export const PENDING_COMMAND = 'ternmq transaction pending'
@@ -22,7 +22,7 @@ export interface BlockedQueue<Place extends QueueLocation = QueueLocation> {
   readonly ageMs: number
 }
 
-/** The cells of a row about a group in a queue. */
+/** The output cells that show a consumer group's offset and lag in one queue. */
 type QueueProgress = Readonly<Partial<Record<'topic' | 'broker' | 'queue' | 'committed' | 'lag', Value>>>
 
 type Context = Pick<VerbContext, 'cluster' | 'warn'>
@@ -45,7 +45,7 @@ export async function findBlockedQueues<Place extends QueueLocation>(
     const ask = (): ReturnType<typeof kafkaTransactionsAt> =>
       kafkaTransactionsAt(cluster, address, { topic: queue.topic })
     const list = await (silent?.ask(address, ask) ?? ask())
-    if (list?.isLoading) warn(loadingText(queue.brokerName))
+    if (list?.isLoading) warn(stillLoadingWarning(queue.brokerName))
     const byQueue = new Map(list?.entries.map((entry) => [entry.queueId, entry]))
     return part.flatMap((place) => {
       const open = byQueue.get(place.queue.queueId)
@@ -56,11 +56,11 @@ export async function findBlockedQueues<Place extends QueueLocation>(
 }
 
 /** Whether the reader has reached the open transaction that blocks its queue. */
-export function isReached({ offset, place }: BlockedQueue<QueueReader>): boolean {
+export function hasReachedTransaction({ offset, place }: BlockedQueue<QueueReader>): boolean {
   return place.offset >= offset
 }
 
-/** Finds the queues in which a group has waited at an open transaction for a while. */
+/** Finds the queues in which a consumer group is blocked by a long-open Kafka transaction. */
 export async function blockedQueuesOfGroup(
   context: Context,
   rows: readonly QueueProgress[],
@@ -116,7 +116,7 @@ export function blockedQueuesText(holds: readonly BlockedQueue[]): string {
   return `${subject} up ${firstFew(places).join(', ')}.`
 }
 
-export function loadingText(brokerName: string): string {
+export function stillLoadingWarning(brokerName: string): string {
   return `${brokerName} still reads the state of Kafka's producers, so their newest records and transactions may be missing`
 }
 

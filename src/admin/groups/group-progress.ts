@@ -19,7 +19,7 @@ import { type BrokerAddress, type BrokerChoice, type Cluster, isForbidden } from
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import type { Row, VerbContext } from '../verb.ts'
 
-const FAILURES: ReadonlySet<number> = new Set([
+const FAILURE_RESPONSE_CODES: ReadonlySet<number> = new Set([
   ResponseCode.SYSTEM_ERROR,
   ResponseCode.SYSTEM_BUSY,
   ResponseCode.NO_PERMISSION,
@@ -137,7 +137,7 @@ export function lagRow(
 /** Age of the oldest unread message of a queue. Undefined if there is none. */
 export function unreadAgeMs({ delayTime, minTimeStamp }: QueueTimeSpan, nowMs: number): number | undefined {
   if (delayTime <= 0 || minTimeStamp <= 0) return undefined
-  // RocketMQ counts the delay from 1970 if the group has no offset, or if the message there has expired.
+  // Cap the age: RocketMQ counts it from 1970 if the group has no offset, or if that message has expired.
   return delayTime > minTimeStamp ? nowMs - minTimeStamp : delayTime
 }
 
@@ -227,7 +227,11 @@ export async function consumersIfAny(
 
 /** Whether an error means that the broker has no such group, topic or client, and not that it has failed. */
 function isNotFoundError(error: unknown): boolean {
-  return error instanceof ClientError && error.responseCode !== undefined && !FAILURES.has(error.responseCode)
+  return (
+    error instanceof ClientError &&
+    error.responseCode !== undefined &&
+    !FAILURE_RESPONSE_CODES.has(error.responseCode)
+  )
 }
 
 /** Offsets of a group at one broker. Undefined if the broker does not have the group. */

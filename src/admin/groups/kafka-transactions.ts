@@ -21,7 +21,7 @@ export async function kafkaTransactionsAt(
   return body ? decodeKafkaTransactions(body) : { entries: [], isLoading: false }
 }
 
-/** Asks which kind of record is at an offset for which a pull returned no message. */
+/** Asks a broker which kind of record, such as a transaction marker, is at an offset that a pull has skipped. */
 export async function kindOfRecordAt(
   cluster: Cluster,
   { address, queue }: QueueLocation,

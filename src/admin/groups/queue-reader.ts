@@ -89,7 +89,7 @@ export class QueueReader {
     const text =
       `${this.queue.brokerName} has no running master, and its slave ${this.address} lets nobody read messages, because slaveReadEnable is off. ` +
       `Start the master, or run: ternmq broker set slaveReadEnable true --broker ${this.address}`
-    // The response code keeps the cause from being printed: RocketMQ's "system busy" would sound temporary.
+    // Set a response code, so that the cause is not printed: RocketMQ's "system busy" would sound temporary.
     return new ClientError('refused', text, { cause, responseCode: ResponseCode.SYSTEM_BUSY })
   }
 
@@ -106,7 +106,7 @@ export class QueueReader {
   }
 }
 
-/** Leaves out brokers that do not respond, with one warning for each. */
+/** Tracks the brokers that do not respond, so that a command skips them, and warns once about each. */
 export class UnresponsiveBrokers {
   readonly #warn: (text: string) => void
   readonly #addresses = new Set<string>()
@@ -139,7 +139,7 @@ interface ReadSelection {
   readonly silent?: UnresponsiveBrokers | undefined
 }
 
-/** Like `readersOf`, but returns no readers for a topic that does not exist yet. */
+/** Creates readers for a topic's queues. Returns none if the topic does not exist yet. */
 export async function readersIfTopicExists(
   cluster: Cluster,
   topic: string,

@@ -5,7 +5,7 @@ import { isText, textOrHex } from '../dialects/message-content.ts'
 import { withDisplay } from '../output/displayed.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 
-const NULL = '<null>'
+const NULL_TEXT = '<null>'
 
 /**
  * Builds the output cells for a message body. If a protocol has encoded a key, headers or a null value in the message,
@@ -22,14 +22,14 @@ export function contentCells(
   const content = dialects.contentOf({ properties, body: () => body })
   if (!content) return cells
   const { key, value } = content
-  // A key and headers that are stored in the body can be megabytes long, so they are truncated with it.
+  // Count a key and headers that are stored in the body towards the size limit, as they can be megabytes long.
   const isWhole = body.length - (value?.length ?? 0) <= bytesMax
   const exact = isWhole && {
     ...(key && { keyBase64: new JsonOnly(key.toString('base64')) }),
     headerList: new JsonOnly(content.headers.map(headerJson)),
   }
   const headers = isWhole
-    ? content.headers.map(([name, bytes]) => [name, bytes ? textOrHex(bytes) : NULL])
+    ? content.headers.map(([name, bytes]) => [name, bytes ? textOrHex(bytes) : NULL_TEXT])
     : []
   return withDisplay(
     { ...cells, ...exact, ...(!value && { isBodyNull: new JsonOnly(true) }) },
@@ -40,7 +40,7 @@ export function contentCells(
       ...(value?.length !== body.length && {
         bodyBase64: new JsonOnly(null),
         isBodyCut: new JsonOnly(false),
-        ...(value ? bodyCells(value, bytesMax) : { body: NULL }),
+        ...(value ? bodyCells(value, bytesMax) : { body: NULL_TEXT }),
       }),
       properties: [...headers, ...content.properties].map((pair) => pair.join('=')).join(' '),
       propertyMap: new JsonOnly(Object.fromEntries(content.properties)),

@@ -10,14 +10,14 @@ const LIST_CHARACTERS_MAX = 16 * 1024 * 1024
 
 const WARNINGS_MAX = 5
 
-const CELLS = { body: 'decodedBody', key: 'decodedKey' } as const
+const DECODED_CELL_NAMES = { body: 'decodedBody', key: 'decodedKey' } as const
 
 type Bytes = Parameters<BodySchemas['decode']>[0]
 
-/** Adds the cells `decodedBody` and `decodedKey` to the rows of one call, if the operator has named schemas. */
+/** Adds the cells `decodedBody` and `decodedKey` to a command's message rows, if schemas are configured. */
 export class DecodedRows {
   readonly #context: VerbContext
-  readonly #warned = new Set<string>()
+  readonly #printedWarnings = new Set<string>()
   #remainingCharacters: number
 
   /** @param isStream whether each row is printed at once, so that their total size has no limit */
@@ -63,12 +63,12 @@ export class DecodedRows {
     if (allowance.left < 0 && granted < BODY_CHARACTERS_MAX)
       decoded = { error: 'the list has too many fields. Ask for fewer messages' }
     if ('error' in decoded && !isJson) this.#warn(`a ${origin.part} is not decoded: ${decoded.error}`)
-    return { [CELLS[origin.part]]: new JsonOnly(decoded) }
+    return { [DECODED_CELL_NAMES[origin.part]]: new JsonOnly(decoded) }
   }
 
   #warn(text: string): void {
-    if (this.#warned.has(text) || this.#warned.size === WARNINGS_MAX) return
-    this.#warned.add(text)
+    if (this.#printedWarnings.has(text) || this.#printedWarnings.size === WARNINGS_MAX) return
+    this.#printedWarnings.add(text)
     this.#context.warn(text)
   }
 }

@@ -7,7 +7,7 @@ import { isDlqTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ExpressionType } from '../../protocol/model/subscription-data.ts'
 import { blockedQueuesText, CONSUMERS_WAIT_TEXT, PENDING_COMMAND } from '../groups/blocked-queues.ts'
 import { countText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import type { GroupFacts } from './group-facts.ts'
 import { subscriptionFilter } from './message-filter.ts'
 
@@ -36,7 +36,7 @@ export interface DeliveryStatus {
 const SHOWN_LENGTH_MAX = 200
 
 /**
- * Infers a message's delivery status. A broker stores offsets, not receipts, so each finding states its evidence.
+ * Infers a message's delivery status from the group's offsets, as brokers record no receipts.
  * @param timeText formats ms since 1970
  */
 export function deliveryStatusOf(facts: GroupFacts, timeText: (ms: number) => string): DeliveryStatus {
@@ -48,7 +48,7 @@ export function deliveryStatusOf(facts: GroupFacts, timeText: (ms: number) => st
         state: 'unknown',
         finding:
           'The group broadcasts. Each member keeps its own offsets, so the broker does not know what it has consumed.',
-        command: ternmq('group', 'status', group),
+        command: ternmqCommand('group', 'status', group),
       }
     )
   if (progress.heldUntilMs !== undefined)
@@ -56,10 +56,10 @@ export function deliveryStatusOf(facts: GroupFacts, timeText: (ms: number) => st
       state: 'waiting',
       ahead: 0,
       finding: unackedText(progress.heldUntilMs, timeText),
-      command: ternmq('group', 'members', group),
+      command: ternmqCommand('group', 'members', group),
     }
   const isPassed = (progress.committed ?? 0) > found.message.queueOffset
-  return isPassed ? passedOffsetStatus(facts, timeText) : unreadStatus(facts)
+  return isPassed ? committedPastStatus(facts, timeText) : unreadStatus(facts)
 }
 
 function unreadStatus(facts: GroupFacts): DeliveryStatus {
@@ -75,7 +75,7 @@ function unreadStatus(facts: GroupFacts): DeliveryStatus {
   const held = found.hold && `${blockedQueuesText([found.hold])} ${CONSUMERS_WAIT_TEXT}`
   if (other) return { ...other, ahead, ...(held && { finding: `${other.finding} ${held}` }) }
   if (held) return { state: 'waiting', ahead, finding: held, command: PENDING_COMMAND }
-  const command = ternmq('group', 'queues', group)
+  const command = ternmqCommand('group', 'queues', group)
   if (ahead === undefined)
     return { state: 'unknown', finding: 'The group has not committed an offset in this queue yet.', command }
   const before =
@@ -87,27 +87,27 @@ function unreadStatus(facts: GroupFacts): DeliveryStatus {
   return { state: 'waiting', ahead, finding: before + fetched, command }
 }
 
-function passedOffsetStatus(facts: GroupFacts, timeText: (ms: number) => string): DeliveryStatus {
+function committedPastStatus(facts: GroupFacts, timeText: (ms: number) => string): DeliveryStatus {
   const { found, group, progress } = facts
   const { queueOffset, storeTimestamp, topic } = found.message
   if (progress.resetMs !== undefined)
     return {
       state: 'skipped',
       finding: `The group's offset was reset over it at ${timeText(progress.resetMs)}.`,
-      command: ternmq('offset', 'changes', '--group', group, '--topic', topic),
+      command: ternmqCommand('offset', 'changes', '--group', group, '--topic', topic),
     }
   if (progress.began !== undefined && progress.began > queueOffset)
     return {
       state: 'skipped',
       finding: `The group began to read this queue after it, at offset ${progress.began}. New groups begin at the end by default.`,
-      command: ternmq('offset', 'reset', group, topic, '--to', String(storeTimestamp), '--preview'),
+      command: ternmqCommand('offset', 'reset', group, topic, '--to', String(storeTimestamp), '--preview'),
     }
   const other =
     conflictingMembersStatus(facts, ['filter']) ?? filteredStatus(facts, " The group's offset is past it.")
   return other ?? unexplainedStatus(facts)
 }
 
-/** The status of a message that the group's offset has passed with no sign of a failure or a skip. */
+/** The status of a message that lies before the group's committed offset, with no sign of a failure or a skip. */
 function unexplainedStatus(facts: GroupFacts): DeliveryStatus {
   const { group, isSearched, members, moved, progress } = facts
   const passed = "The group's offset is past it"
@@ -121,7 +121,7 @@ function unexplainedStatus(facts: GroupFacts): DeliveryStatus {
     return {
       state: 'unknown',
       finding: `${passed}, but its retries and dead letters could not be searched.`,
-      command: ternmq('dlq', 'list', group),
+      command: ternmqCommand('dlq', 'list', group),
     }
   if (progress.isFilterEarlier && progress.expression === undefined)
     return { state: 'unknown', finding: `${passed}, but the filter of that time is not known any more.` }
@@ -153,13 +153,13 @@ function retryCopyStatus(
   const cause = properties.has(COPIED_FROM)
     ? 'It was a dead letter and was redriven.'
     : `It has failed ${countText(retries, 'time')}.`
-  const retrying = { state: 'retrying', retries, command: ternmq('group', 'queues', group) } as const
+  const retrying = { state: 'retrying', retries, command: ternmqCommand('group', 'queues', group) } as const
   if (topic === SystemTopic.SCHEDULE) {
     const finding = `${cause} The next retry waits for its delay since ${timeText(storeTimestamp)}.`
     return {
       ...retrying,
       finding,
-      command: ternmq('delay', 'list', '--topic', properties.get(PropertyName.REAL_TOPIC) ?? ''),
+      command: ternmqCommand('delay', 'list', '--topic', properties.get(PropertyName.REAL_TOPIC) ?? ''),
     }
   }
   if (progress.heldUntilMs !== undefined)
@@ -193,11 +193,11 @@ function deadLetterStatus(
 ): DeliveryStatus {
   const { group, moved } = facts
   const id = letter.properties.get(PropertyName.UNIQ_KEY) ?? ''
-  // Use only the cause: a finding must not quote the reason text, which a consumer wrote.
+  // Show only the dead letter's cause code, not its reason text, which a consumer wrote and is untrusted.
   const { cause } = reasonOf(letter.properties)
   const finding = `The group has failed to handle it. It became a dead letter at ${timeText(letter.storeTimestamp)} (cause: ${cause}).`
   const dead = { state: 'deadLetter', retries: letter.reconsumeTimes } as const
-  if (!moved) return { ...dead, finding, command: ternmq('dlq', 'redrive', group, '--id', id) }
+  if (!moved) return { ...dead, finding, command: ternmqCommand('dlq', 'redrive', group, '--id', id) }
   const place = `queue ${moved.queueId} at offset ${moved.queueOffset}`
   return {
     ...dead,
@@ -212,26 +212,26 @@ function disabledGroupStatus({ found, group, isEnabled, progress }: GroupFacts):
     return {
       state: 'disabled',
       finding: 'The group is disabled, so it gets no messages.',
-      command: ternmq('group', 'config', group),
+      command: ternmqCommand('group', 'config', group),
     }
   if (progress.isReadable !== false) return undefined
   return {
     state: 'disabled',
     finding: `The group may not read ${topic}.`,
-    command: ternmq('group', 'readable', group, topic),
+    command: ternmqCommand('group', 'readable', group, topic),
   }
 }
 
 function noSubscriberStatus(facts: GroupFacts): DeliveryStatus | undefined {
   const { found, group, members } = facts
-  const command = ternmq('group', 'members', group)
+  const command = ternmqCommand('group', 'members', group)
   if (!members || members.connections.length === 0)
     return {
       state: 'noMembers',
       finding: 'No member of the group is connected.',
-      command: ternmq('group', 'queues', group),
+      command: ternmqCommand('group', 'queues', group),
     }
-  // Members that pull manually may declare no subscriptions.
+  // An empty subscription table proves nothing, because consumers that pull manually may declare none.
   if (subscriptionOf(facts) || members.subscriptionTable.size === 0) return undefined
   return { state: 'noMembers', finding: `No connected member subscribes to ${found.message.topic}.`, command }
 }
@@ -250,7 +250,7 @@ function conflictingMembersStatus(
   return {
     state: 'contradiction',
     finding: `The members disagree, so the group may miss it: ${contradiction.text}.`,
-    command: ternmq('group', 'members', group),
+    command: ternmqCommand('group', 'members', group),
   }
 }
 
@@ -277,7 +277,7 @@ function filteredStatus(facts: GroupFacts, more: string): DeliveryStatus | undef
   return {
     state: 'filtered',
     finding: `The group's ${which}filter ${quotedExcerpt(expression)} does not match ${what}.${more}`,
-    command: members && ternmq('group', 'members', group),
+    command: members && ternmqCommand('group', 'members', group),
   }
 }
 
@@ -297,7 +297,7 @@ function unackedText(untilMs: number, timeText: (ms: number) => string): string 
 
 function explainCommand({ found, group }: GroupFacts, { topic, queueId, queueOffset }: MessageExt): string {
   const place = ['--broker', found.broker, '--queue', String(queueId), '--offset', String(queueOffset)]
-  return ternmq('message', 'explain', topic, ...place, '--group', group)
+  return ternmqCommand('message', 'explain', topic, ...place, '--group', group)
 }
 
 function quotedExcerpt(text: string): string {

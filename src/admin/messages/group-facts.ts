@@ -22,13 +22,13 @@ export interface GroupFacts {
   readonly isEnabled: boolean
   /** The group's connected members. Undefined if there are none. */
   readonly members: ConsumerConnection | undefined
-  /** How far the group has got with the message. RocketMQ brokers report only `committed`. */
+  /** The group's consumption state for the message. RocketMQ brokers report only the committed offset. */
   readonly progress: MessageProgress
-  /** The newest retry or dead letter of the message, and how far the group is with it. */
+  /** The newest retry or dead letter of the message, with the group's consumption state for that copy. */
   readonly copy: { readonly message: MessageExt; readonly progress: MessageProgress } | undefined
   /** Whether every topic that can hold retries and dead letters was searched. */
   readonly isSearched: boolean
-  /** A copy that an operator sent: by a redrive of the dead letter to its topic, or else by a backlog rescue. */
+  /** A copy of the message that an operator made, by redriving its dead letter or by moving the group's backlog. */
   readonly moved: MessageExt | undefined
 }
 
@@ -41,7 +41,7 @@ export async function groupFactsOf(
   const { address, message } = found
   const { topic } = message
   const members = await consumersIfAny(cluster, group, address)
-  // Read the offset before searching for retries: a member commits it only after it has sent the message back.
+  // Read the offset before searching for retries, so that none is missed: consumers send a retry before committing.
   const progress = await progressAt(cluster, found, group)
   let isSearched = progress.hasIndex !== false
   const ofPops = retryTopicsOf({ group, topic })
@@ -92,7 +92,7 @@ async function isEnabledAt(cluster: Cluster, address: string, group: string): Pr
   }
 }
 
-/** Finds copies of a message in the topics that a backlog rescue may have moved it to. */
+/** Finds copies of a message in the topics to which `group rescue` may have moved the group's backlog. */
 async function findRescuedCopies(
   cluster: Cluster,
   { address, message }: FoundMessage,
@@ -101,7 +101,7 @@ async function findRescuedCopies(
   if (committed <= message.queueOffset) return []
   const found = await mapConcurrently(otherTopics, (topic) =>
     findWithSameId(cluster, message, { address, topic }).catch((error: unknown) => {
-      // Ignore refusals: the user may lack the right to the group's other topics, and few of them are rescue targets.
+      // Ignore refusals: the user may lack permission for the group's other topics, which rarely hold a copy.
       if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
       return []
     }),
@@ -117,7 +117,7 @@ function isRetryOf(copy: MessageExt, message: MessageExt, group: string): boolea
     return false
   const originOf = (each: MessageExt): string =>
     each.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
-  // Compare times too, because the older segments of a static topic are in the logs of other brokers.
+  // Compare store times as well as log offsets: the copy of a static topic's message may be in another broker's log.
   const isLater =
     copy.storeTimestamp > message.storeTimestamp || copy.commitLogOffset > message.commitLogOffset
   return isLater && originOf(copy) === originOf(message)

@@ -2,7 +2,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import { bytesOfHex, hasKey, keysOf } from '../dialects/message-content.ts'
 import { countText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import type { VerbContext } from '../verb.ts'
 import { TIME_MAX } from './message-filter.ts'
 import { queryMessages } from './message-lookup.ts'
@@ -11,13 +11,13 @@ import { type FoundMessage, TopicScan } from './topic-scan.ts'
 /** The maximum number of messages that a search without the key index reads. */
 const SCAN_MAX = 1_000_000
 
-/** Messages between two reports of progress. */
+/** How many messages are scanned between two progress updates. */
 const PROGRESS_COUNT = 1024
 
 type Query = Parameters<typeof queryMessages>[1]
 type Result = Awaited<ReturnType<typeof queryMessages>>
 
-/** The newest messages with a key or a tag, the oldest first. For a key that the index lacks, it reads the topic. */
+/** Finds the newest messages with a key or tag, sorted oldest first. Scans the topic for a key that is not indexed. */
 export async function findMessages(context: VerbContext, query: Query): Promise<Result> {
   const { isTag, key } = query
   const result = await queryMessages(context, query)
@@ -26,11 +26,11 @@ export async function findMessages(context: VerbContext, query: Query): Promise<
     isTag ? message.properties.get(PropertyName.TAGS) === key : keysOf(message).includes(key),
   )
   const isFinal =
-    isTag || found.length > 0 || result.failure !== undefined || !(await mayLackKey(context, key))
+    isTag || found.length > 0 || result.failure !== undefined || !(await mayBeUnindexed(context, key))
   return isFinal ? { ...result, found } : scanFor(context, query)
 }
 
-async function mayLackKey({ dialects }: VerbContext, key: string): Promise<boolean> {
+async function mayBeUnindexed({ dialects }: VerbContext, key: string): Promise<boolean> {
   const lacks = ({ records }: Dialect): boolean =>
     records !== undefined && (bytesOfHex(key) !== undefined || !records.isIndexed(Buffer.from(key)))
   return dialects.all.some(lacks) && ((await dialects.served()) ?? dialects.all).some(lacks)
@@ -51,7 +51,7 @@ async function scanFor(context: VerbContext, { from, key, max, to, topic }: Quer
   const isCut = found.length === max
   if (!isCut && (await scan.hasMore()))
     context.warn(
-      `the index does not have such keys, and only the newest ${countText(scan.count, 'message')} were read. Choose an earlier time, or read all with ${ternmq('message', 'export', topic, '--key', key)}`,
+      `the index does not have such keys, and only the newest ${countText(scan.count, 'message')} were read. Choose an earlier time, or read all with ${ternmqCommand('message', 'export', topic, '--key', key)}`,
     )
   return { found, failure: undefined, isCut, unsearchedMs: undefined }
 }

@@ -33,8 +33,8 @@ export type MessageFilter = (message: MessageExt) => boolean
  * @throws MqError invalidParameter for an invalid expression
  */
 export function subscriptionFilter({ tags, sql }: Partial<InputOf<typeof filterOptions>>): MessageFilter {
-  const tagged = parsed('--tags', () => parseTagExpression(tags))
-  const compiled = sql === undefined ? undefined : parsed('--sql', () => compileSql(sql))
+  const tagged = parseFlagValue('--tags', () => parseTagExpression(tags))
+  const compiled = sql === undefined ? undefined : parseFlagValue('--sql', () => compileSql(sql))
   const scan = new PropertyScan()
   return (message) => {
     const { properties, propertiesBytes } = message
@@ -66,7 +66,7 @@ function contains(dialects: Dialects, message: MessageExt, text: string): boolea
 }
 
 /**
- * The times of `windowOptions` in ms since 1970.
+ * Converts the time range options to ms since 1970.
  * @throws MqError invalidParameter
  */
 export function windowOf(
@@ -79,7 +79,7 @@ export function windowOf(
   return { fromMs, toMs }
 }
 
-function parsed<Result>(flag: string, parse: () => Result): Result {
+function parseFlagValue<Result>(flag: string, parse: () => Result): Result {
   try {
     return parse()
   } catch (cause) {

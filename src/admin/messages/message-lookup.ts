@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { RecordKind } from '../../protocol/body/record-kind.ts'
-import { unsearchedIn } from '../../protocol/body/unsearched.ts'
+import { findUnsearchedRemark } from '../../protocol/body/unsearched.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/message/message-id.ts'
@@ -48,7 +48,7 @@ export async function queryMessages(
   readonly found: FoundMessage[]
   readonly failure: string | undefined
   readonly isCut: boolean
-  /** The store time up to which tiered storage was not searched and may have more matches. `failure` then says so. */
+  /** Tiered storage was not searched up to this store time, so older matches may be missing. */
   readonly unsearchedMs: number | undefined
 }> {
   const { cluster } = context
@@ -75,7 +75,10 @@ export async function queryMessages(
         isCut ||= messages.length >= query.max
         return messages.map((message) => placed(broker, message))
       } catch (error) {
-        if (!(error instanceof ClientError) || (error.code !== 'notFound' && !unsearchedIn(error.message)))
+        if (
+          !(error instanceof ClientError) ||
+          (error.code !== 'notFound' && !findUnsearchedRemark(error.message))
+        )
           throw error
         remarks.push(error.message)
         return []
@@ -84,9 +87,9 @@ export async function queryMessages(
   )
   const found = items.toSorted((one, other) => one.message.storeTimestamp - other.message.storeTimestamp)
   const [gap] = remarks
-    .flatMap((each) => unsearchedIn(each) ?? [])
+    .flatMap((each) => findUnsearchedRemark(each) ?? [])
     .sort((one, other) => other.untilMs - one.untilMs)
-  // A search by unique id needs no warning, because `findById` continues it.
+  // Do not warn of the unsearched time range for a unique id, because the caller goes on to search that range.
   if (gap && !query.isUnique) context.warn(gap.remark)
   const reason = query.isUnique ? gap?.remark : 'it lacks a part of the bucket'
   return {
@@ -128,7 +131,7 @@ export async function findByQueueOffset(
   return { ...foundAt(reader, held), hold }
 }
 
-/** Warns if one of these messages waits behind an open Kafka transaction. */
+/** Warns if an open Kafka transaction keeps consumers from reading one of these messages. */
 export async function warnIfBlocked(context: Context, found: readonly FoundMessage[]): Promise<void> {
   const lasts = found
     .toSorted((one, other) => one.message.queueOffset - other.message.queueOffset)
@@ -216,7 +219,7 @@ export async function findByLogOffset(
   return undefined
 }
 
-/** Returns a function that converts a stored message's queue position to the logical one that clients see. */
+/** Returns a function that converts a message's stored queue and offset to the logical ones of a static topic. */
 async function positionsIn(
   cluster: Cluster,
   topic: string,

@@ -20,7 +20,7 @@ const LIST_BYTES_MAX = BODY_BYTES_MAX
 /** Bodies up to this size are never truncated. */
 const SHORT_BODY_BYTES = 1024
 
-/** Bodies of a page are cut at this size. */
+/** When a topic is browsed in pages, message bodies are truncated to this size. */
 const PAGE_BODY_BYTES = 4096
 
 /** A message as a row: position, properties, and its whole body as text. */
@@ -29,7 +29,7 @@ export function messageRow(message: MessageExt, context: Context): Row {
 }
 
 /** Returns a row formatter for one message list. If the list grows too large, it truncates bodies and warns. */
-export function listedRows(context: VerbContext): (found: FoundMessage) => Row {
+export function listRowFormatter(context: VerbContext): (found: FoundMessage) => Row {
   let restBytes = LIST_BYTES_MAX
   let isWarned = false
   return (found) => {
@@ -104,7 +104,7 @@ function rowOf(message: MessageExt, context: Context, body: Row): Row {
   }
 }
 
-/** A row of a message as one line, for output while a verb runs. */
+/** Formats a message row as one line, for commands that print messages while they run. */
 export function lineOf(row: Row, ...more: readonly Value[]): string {
   const { queue, offset, stored, tag, keys, body } = displayed(row)
   const marks = [tag, keys].filter((mark) => mark !== '').join(' ')
@@ -112,7 +112,7 @@ export function lineOf(row: Row, ...more: readonly Value[]): string {
   return `${queue}@${offset} ${fields}${marks === '' ? '' : ` [${marks}]`} ${body}`
 }
 
-/** All fields of a message. */
+/** Returns all fields of a message as an output record. */
 export function messageRecord(found: FoundMessage, context: Context): Row {
   return recordOf(found, context, contentCells(context, found.message, bodyOf(found.message)))
 }

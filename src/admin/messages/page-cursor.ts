@@ -5,7 +5,7 @@ import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 /** The size limit of a page cursor's text: enough for the offsets of 200,000 queues. */
 const TEXT_BYTES_MAX = 4 * 1024 * 1024
 
-/** Offsets by queue id. `null` for a queue that no page has read. */
+/** A page cursor's offsets, indexed by queue id. `null` for a queue that has not been read yet. */
 type Offsets = (number | null)[]
 
 /**
@@ -14,7 +14,7 @@ type Offsets = (number | null)[]
  * JSON, compressed by zlib, which adds a checksum, in Base64 for URLs.
  */
 export class PageCursor {
-  readonly #list: string
+  readonly #listId: string
   readonly #offsets: Map<string, Offsets>
 
   /**
@@ -23,12 +23,12 @@ export class PageCursor {
    * @throws MqError invalidParameter
    */
   constructor(list: string, text: string | undefined) {
-    this.#list = list
+    this.#listId = list
     this.#offsets = new Map(text === undefined ? [] : entriesOf(list, text))
   }
 
   get text(): string {
-    const json = JSON.stringify([this.#list, [...this.#offsets]])
+    const json = JSON.stringify([this.#listId, [...this.#offsets]])
     return compressBody(Buffer.from(json), 'zlib').toString('base64url')
   }
 

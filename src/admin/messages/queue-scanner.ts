@@ -11,16 +11,16 @@ const MESSAGE_BYTES = 1024
 /** Reads one queue forwards or backwards during a topic scan, buffering the next few messages. */
 export class QueueScanner {
   readonly reader: QueueReader
-  /** Forwards, the offset of the next message. Backwards, the offset after it. */
+  /** The read position: the next message's offset, or that offset plus 1 when reading backwards. */
   position: number
   /** The store time of the next message, set by `load`. Undefined at the end of the queue. */
   nextMs: number | undefined
-  /** Memory of the loaded messages. */
+  /** The estimated memory size of the buffered messages. */
   bytes = 0
   readonly #cluster: Cluster
   readonly #end: number | undefined
   /** The buffered messages in reverse order, so that the next one is last. */
-  #loaded: MessageExt[] = []
+  #bufferedMessages: MessageExt[] = []
   #pullCount = 1
 
   /** @param end offset at which reading forwards ends. Undefined: read backwards */
@@ -32,10 +32,10 @@ export class QueueScanner {
   }
 
   get isLoaded(): boolean {
-    return this.#loaded.length > 0
+    return this.#bufferedMessages.length > 0
   }
 
-  /** Number of messages that are left at most. */
+  /** An upper bound for the number of messages that remain to be read. */
   get remainingCount(): number {
     return this.#end === undefined ? this.position : Math.max(this.#end - this.position, 0)
   }
@@ -45,25 +45,25 @@ export class QueueScanner {
    * @param bytesMax the target memory size of the buffer
    */
   async load(bytesMax: number): Promise<void> {
-    this.#loaded =
+    this.#bufferedMessages =
       this.#end === undefined ? await this.#fetchBackwards(bytesMax) : await this.#fetchForwards(this.#end)
-    this.bytes = bytesOf(this.#loaded)
-    this.nextMs = this.#loaded.at(-1)?.storeTimestamp
-    const fitting = Math.floor((bytesMax * this.#loaded.length) / Math.max(this.bytes, 1))
+    this.bytes = bytesOf(this.#bufferedMessages)
+    this.nextMs = this.#bufferedMessages.at(-1)?.storeTimestamp
+    const fitting = Math.floor((bytesMax * this.#bufferedMessages.length) / Math.max(this.bytes, 1))
     this.#pullCount = Math.max(Math.min(this.#pullCount * 4, fitting, PULL_COUNT_MAX), 1)
   }
 
   /** Frees the buffered messages. They are fetched again when needed. */
   unload(): void {
-    this.#loaded = []
+    this.#bufferedMessages = []
     this.bytes = 0
   }
 
-  /** Removes and returns the next buffered message. Requires `isLoaded`. */
+  /** Removes and returns the next buffered message. The buffer must not be empty. */
   takeNext(): MessageExt {
-    const message = this.#loaded.pop() as MessageExt
+    const message = this.#bufferedMessages.pop() as MessageExt
     this.position = message.queueOffset + (this.#end === undefined ? 0 : 1)
-    this.nextMs = this.#loaded.at(-1)?.storeTimestamp ?? message.storeTimestamp
+    this.nextMs = this.#bufferedMessages.at(-1)?.storeTimestamp ?? message.storeTimestamp
     return message
   }
 
@@ -86,7 +86,7 @@ export class QueueScanner {
     return []
   }
 
-  /** The messages of a range, or its last ones if they are large. */
+  /** Fetches the messages in an offset range. If they exceed `bytesMax`, returns only the last ones. */
   async #fetchRange(from: number, end: number, bytesMax: number): Promise<MessageExt[]> {
     let found: MessageExt[] = []
     for (let at = from; at < end; ) {

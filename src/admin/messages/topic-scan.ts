@@ -25,16 +25,16 @@ const CONCURRENT_LOADS = 8
 /** Which messages a scan reads, and in which order. */
 export interface ScanOptions {
   readonly topic: string
-  /** `newest` and `oldest` first merge the queues by time. `queues` reads one after the other. */
+  /** The read order. `newest` and `oldest` merge all queues by store time; `queues` reads queue after queue. */
   readonly order: 'newest' | 'oldest' | 'queues'
   readonly broker?: string | undefined
   readonly queue?: number | undefined
   /** The range of store times to read: `fromMs` inclusive, `toMs` exclusive. */
   readonly fromMs?: number | undefined
   readonly toMs?: number | undefined
-  /** Returns a queue's start offset, as saved from `TopicScan.positions`. If undefined, the queue starts by time. */
+  /** Returns the offset at which an earlier scan stopped in a queue. If undefined, the time range sets the start. */
   readonly positionOf?: (queue: MessageQueue) => number | undefined
-  /** If set, brokers that do not respond are skipped. Default: the scan fails. */
+  /** If set, tracks unresponsive brokers, and the scan skips them. Default: such a broker makes the scan fail. */
   readonly silent?: UnresponsiveBrokers
   /** Waits for brokers that become unavailable during the scan. */
   readonly failover?: Failover
@@ -45,7 +45,7 @@ export interface FoundMessage {
   readonly message: MessageExt
   readonly broker: string
   readonly address: string
-  /** Set if the message lies behind an open Kafka transaction. Only `findByQueueOffset` checks for that. */
+  /** Set if an open Kafka transaction blocks the message. Only lookups by queue offset check for that. */
   readonly hold?: BlockedQueue | undefined
 }
 
@@ -66,7 +66,7 @@ export class TopicScan {
   readonly #slices: WorkSlices
   /** The queue scanners that may still have messages, sorted so that the next one to read is last. */
   #activeScanners: QueueScanner[]
-  #bytes = 0
+  #bufferedBytes = 0
 
   private constructor(context: VerbContext, order: ScanOptions, lanes: readonly QueueScanner[]) {
     this.#context = context
@@ -95,7 +95,7 @@ export class TopicScan {
       const end = isBackwards ? undefined : ((await (silent?.ask(reader.address, ask) ?? ask())) ?? 0)
       return { address: reader.address, queue: reader.queue, reader, end }
     })
-    // Look for open transactions after fetching the end offsets, so that none that began before them is missed.
+    // Look for open transactions after fetching the end offsets, so that none that began earlier is missed.
     const filled = ranges.filter(({ end, reader }) =>
       end === undefined ? reader.offset > 0 : reader.offset < end,
     )
@@ -119,12 +119,12 @@ export class TopicScan {
 
   async hasMore(): Promise<boolean> {
     for (let lane = this.#activeScanners.at(-1); lane; lane = this.#activeScanners.at(-1)) {
-      if (lane.isLoaded && this.#isInWindow(lane)) return true
+      if (lane.isLoaded && this.#isInTimeRange(lane)) return true
       this.#activeScanners.pop()
       if (!lane.isLoaded) await this.#load(lane)
-      if (this.#isInWindow(lane)) this.#insertByRank(lane)
+      if (this.#isInTimeRange(lane)) this.#insertByRank(lane)
       else this.#unload(lane)
-      if (this.#bytes > LOADED_BYTES_MAX && this.#activeScanners.at(-1) !== lane) this.#unload(lane)
+      if (this.#bufferedBytes > LOADED_BYTES_MAX && this.#activeScanners.at(-1) !== lane) this.#unload(lane)
     }
     return false
   }
@@ -136,7 +136,7 @@ export class TopicScan {
     if (this.#context.signal.aborted || !(await this.hasMore())) return undefined
     const lane = this.#activeScanners.pop() as QueueScanner
     const message = lane.takeNext()
-    // A scanner with an empty buffer stays next in line, because the time of its next message is unknown.
+    // Re-sort a scanner only if it has buffered messages. Otherwise its next message's time is unknown.
     if (lane.isLoaded) this.#insertByRank(lane)
     else this.#activeScanners.push(lane)
     this.count++
@@ -147,11 +147,11 @@ export class TopicScan {
     const first = async (lane: QueueScanner): Promise<void> => {
       if (this.#context.signal.aborted) return
       await this.#load(lane)
-      if (this.#bytes > LOADED_BYTES_MAX) this.#unload(lane)
+      if (this.#bufferedBytes > LOADED_BYTES_MAX) this.#unload(lane)
     }
     await mapConcurrently(this.#activeScanners, first, CONCURRENT_LOADS)
     this.#activeScanners = this.#activeScanners
-      .filter((lane) => this.#isInWindow(lane))
+      .filter((lane) => this.#isInTimeRange(lane))
       .sort((one, other) => this.#rankOf(other) - this.#rankOf(one))
   }
 
@@ -162,15 +162,15 @@ export class TopicScan {
     lane.nextMs = undefined
     const { failover, silent } = this.#options
     await (silent?.ask(lane.reader.address, load) ?? failover?.run(lane.reader, load) ?? load())
-    this.#bytes += lane.bytes
+    this.#bufferedBytes += lane.bytes
   }
 
   #unload(lane: QueueScanner): void {
-    this.#bytes -= lane.bytes
+    this.#bufferedBytes -= lane.bytes
     lane.unload()
   }
 
-  #isInWindow({ nextMs }: QueueScanner): boolean {
+  #isInTimeRange({ nextMs }: QueueScanner): boolean {
     const { fromMs = 0, toMs = Number.POSITIVE_INFINITY, order } = this.#options
     return nextMs !== undefined && (order === 'newest' ? nextMs >= fromMs : nextMs < toMs)
   }
@@ -181,7 +181,7 @@ export class TopicScan {
     return order === 'queues' ? 0 : order === 'newest' ? -nextMs : nextMs
   }
 
-  /** Inserts a scanner by rank. It goes first among equal ranks, so that a freshly filled buffer is used. */
+  /** Inserts a scanner in read order. It goes before scanners with the same sort key, so its buffer is used first. */
   #insertByRank(lane: QueueScanner): void {
     const rank = this.#rankOf(lane)
     let [low, high] = [0, this.#activeScanners.length]

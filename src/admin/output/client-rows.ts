@@ -6,7 +6,7 @@ export const CLIENT_COLUMNS = ['clientId', 'clientAddr', 'language', 'version', 
 /** A client in a table. */
 export interface ClientRow {
   readonly connection: ClientConnection
-  /** Cells of further columns. */
+  /** Additional cells for the client's row. */
   readonly cells?: Row
 }
 

@@ -1,27 +1,27 @@
 import { JsonOnly, type Row, shownNames } from '../verb.ts'
 
-/** Without this mark, Excel reads UTF-8 in the code page of the machine. */
+/** A CSV file begins with this mark, or Excel would read its UTF-8 in the machine's legacy code page. */
 const BYTE_ORDER_MARK = '\ufeff'
 
-/** Matches text that a spreadsheet would run as a formula. Also matches `'`, so that escaping can always be undone. */
+/** Matches text that a spreadsheet would run as a formula, or that already begins with the escape character `'`. */
 const FORMULA = /^(?:[\t\r\n']|[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/u
 
 /**
- * Matches a formula after a semicolon, tab or line break. In locales where `;` separates lists, a spreadsheet ignores
- * CSV quotes and begins a cell there. Without `(`, `|` or `!`, a sign can call nothing.
+ * Matches a formula after a semicolon, tab or line break, where some spreadsheets begin a cell despite CSV quotes. A
+ * leading `+`, `-` or `@` is dangerous only with a following `(`, `|` or `!`.
  */
 const INNER_FORMULA = /([;\t\r\n])(?=[ "]*(?:[=＝]|[+\-@＋－＠][^;\t\r\n(|!]*[(|!]))/g
 
-const MONTH = '(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}'
-const NUMBER_PART = `(?:[\\s\\p{Nd}\\p{Sc}.,:/()%+\\-年月日]|${MONTH}|[ap]m|(?<=[\\d.])[et])`
+const MONTH_PATTERN = '(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}'
+const NUMBER_PART = `(?:[\\s\\p{Nd}\\p{Sc}.,:/()%+\\-年月日]|${MONTH_PATTERN}|[ap]m|(?<=[\\d.])[et])`
 
 /** Matches text that a spreadsheet converts to a number, date, time, boolean or error: `007`, `1E5`, `1/2`, `SEPT2`. */
 const AUTO_CONVERTED_TEXT = new RegExp(`^(?:(?=.*\\p{Nd})${NUMBER_PART}+|true|false|#[a-z/0]+[!?]?)$`, 'iu')
 
-/** Spreadsheets do not convert a text that is longer than this. */
+/** Spreadsheets never convert a text longer than this to a number or date, so it needs no escaping. */
 const VALUE_LENGTH_MAX = 400
 
-/** Matches IP addresses that spreadsheets leave alone. `192.168.100.200` is excluded, as it can be read as a number. */
+/** Matches IP addresses that need no escaping. Excludes those like `192.168.100.200`, which look like a number. */
 const ADDRESS = /^(?!\d+(?:\.\d{3}){3}$)\d+(?:\.\d+){3}(?::\d+)?$/
 
 /**
@@ -30,7 +30,7 @@ const ADDRESS = /^(?!\d+(?:\.\d{3}){3}$)\d+(?:\.\d+){3}(?::\d+)?$/
  */
 export class CsvWriter {
   #columns: readonly string[] | undefined
-  #hasBegun = false
+  #hasWrittenHeader = false
 
   /** @param columns default: the visible columns of the first row */
   constructor(columns?: readonly string[]) {
@@ -49,8 +49,8 @@ export class CsvWriter {
   }
 
   #begin(): string {
-    if (this.#hasBegun || !this.#columns) return ''
-    this.#hasBegun = true
+    if (this.#hasWrittenHeader || !this.#columns) return ''
+    this.#hasWrittenHeader = true
     return `${BYTE_ORDER_MARK}${this.#columns.map(textCell).join(',')}\r\n`
   }
 }

@@ -12,12 +12,12 @@ export function displayed(row: Row): Row {
   return {
     ...row,
     ...displayOf(row),
-    ...fieldsAs('keys', row.decodedKey),
-    ...fieldsAs('body', row.decodedBody),
+    ...decodedJsonCell('keys', row.decodedKey),
+    ...decodedJsonCell('body', row.decodedBody),
   }
 }
 
-function fieldsAs(name: string, cell: Value): Row {
+function decodedJsonCell(name: string, cell: Value): Row {
   const decoded = cell instanceof JsonOnly && (cell.toJSON() as DecodeResult)
   return decoded && 'value' in decoded ? { [name]: JSON.stringify(decoded.value) } : {}
 }

@@ -42,7 +42,7 @@ export function timeCells(name: string, ms: number, clock: Clock): Row {
   }
 }
 
-/** A local time in ISO 8601, with its zone. `ms` is the same time since 1970. */
+/** Formats a local time as ISO 8601 with its zone. `ms` is the same instant in ms since 1970, to find the zone. */
 export function isoText(time: LocalTime, ms: number): string {
   return localText(time).replace(' ', 'T') + zoneText(time, ms)
 }

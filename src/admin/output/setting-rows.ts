@@ -1,13 +1,13 @@
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import { HIDDEN_VALUE, maybeSecret, WITHOUT_EFFECT } from '../../protocol/model/unused-settings.ts'
+import { HIDDEN_VALUE, maybeSecret, NO_EFFECT_KEY } from '../../protocol/model/unused-settings.ts'
 import { done, type Output, type Row, table } from '../verb.ts'
 
 /** Returns the settings in the response of a server, sorted by name. */
 export function settingRows(body: Buffer): Row[] {
   const settings = parseJavaProperties(body.toString())
-  const unused = new Set(settings.get(WITHOUT_EFFECT)?.split(','))
-  settings.delete(WITHOUT_EFFECT)
+  const unused = new Set(settings.get(NO_EFFECT_KEY)?.split(','))
+  settings.delete(NO_EFFECT_KEY)
   return [...settings]
     .toSorted(([one], [other]) => (one < other ? -1 : 1))
     .map(([name, value]) => ({
@@ -29,16 +29,16 @@ export function settingsTable(rows: readonly Row[], server: string): Output {
   return table(rows, [server, 'name', 'value', ...(hasUnused ? ['effect'] : [])])
 }
 
-/** Reports a changed setting, or that the servers do not use it. */
+/** Builds the output for a changed setting, which says so if the setting has no effect on the servers. */
 export function settingChanged(
   responses: Iterable<RemotingCommand>,
   { name, value }: { name: string; value: string },
   text: string,
 ): Output {
-  const unused = [...responses].find(({ extFields }) => extFields[WITHOUT_EFFECT] !== undefined)
+  const unused = [...responses].find(({ extFields }) => extFields[NO_EFFECT_KEY] !== undefined)
   if (!unused) return done(text, { [name]: value })
   return done(`${value === '' ? 'Removed' : 'Stored'} ${name}. ${unused.remark}`, {
     [name]: value,
-    [WITHOUT_EFFECT]: name,
+    [NO_EFFECT_KEY]: name,
   })
 }

@@ -1,6 +1,6 @@
 import { shellWord } from '../../base/written/shell-word.ts'
 
 /** Builds a `ternmq` command line, quoted for a shell. */
-export function ternmq(...words: readonly string[]): string {
+export function ternmqCommand(...words: readonly string[]): string {
   return ['ternmq', ...words].map(shellWord).join(' ')
 }

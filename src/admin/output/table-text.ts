@@ -8,9 +8,9 @@ const GAP = 2
 
 /** On a narrow terminal, texts are cut if they are longer than this or contain spaces. Names and ids are not cut. */
 const UNCUT_LENGTH_MAX = 40
-const CUT_WIDTH_MIN = 12
+const TRUNCATED_WIDTH_MIN = 12
 
-/** A terminal shows at most this many characters of a cell that is not a sentence. */
+/** On a terminal, table cells other than sentences are truncated to this many characters. */
 const CELL_LENGTH_MAX = 2000
 
 /** When output is piped, a cell longer than this does not widen its column, as that would pad all other rows. */
@@ -40,7 +40,8 @@ function shownTable(output: Output & { kind: 'table' }): Output & { kind: 'table
  */
 export function tableText(output: Output & { kind: 'table' }, environment: Terminal): string {
   const all = shownTable(output)
-  const shown = environment.isTerminal && !all.isProse ? { ...all, rows: all.rows.map(shortened) } : all
+  const shown =
+    environment.isTerminal && !all.isProse ? { ...all, rows: all.rows.map(truncateLongCells) } : all
   const { rows, columns, spare = [] } = shown
   const whole = fittingText(shown, environment)
   if (whole !== undefined) return whole
@@ -56,10 +57,10 @@ export function tableText(output: Output & { kind: 'table' }, environment: Termi
     const note = `Not shown: ${left.join(', ')}. Use a wider terminal, or --json.`
     return count === 0 ? text : `${text}\n${proseText(note, environment)}`
   }
-  return rows.map((row) => recordText(pick(row, columns), environment)).join('\n\n')
+  return rows.map((row) => recordText(pickColumns(row, columns), environment)).join('\n\n')
 }
 
-function shortened(row: Row): Row {
+function truncateLongCells(row: Row): Row {
   const short = (value: Value): Value =>
     typeof value === 'string' && value.length > CELL_LENGTH_MAX
       ? `${value.slice(0, CELL_LENGTH_MAX).replace(/\p{Cs}$/u, '')}…`
@@ -83,7 +84,7 @@ function fittingText(
   const fitting = isWide
     ? shrinkWidthsToFit(widths, {
         most: environment.width,
-        isCuttable: (i) => cells.some((cell) => isFree(cell[i] ?? '')),
+        isCuttable: (i) => cells.some((cell) => isTruncatable(cell[i] ?? '')),
       })
     : widths
   if (!fitting) return undefined
@@ -125,7 +126,7 @@ function cutTo(text: string, width: number): string {
 /** Formats a record, one line per field, without empty fields. Long values continue below their beginning. */
 export function recordText(record: Row, environment: Terminal): string {
   const names = shownNames(record).filter((name) => record[name] !== undefined && record[name] !== '')
-  const width = widest(names.map(cellText))
+  const width = maxDisplayWidth(names.map(cellText))
   return names
     .map((name) => {
       const value = cellText(record[name])
@@ -165,14 +166,15 @@ function cellText(value: Value): string {
 export function displayWidth(text: string): number {
   if (ASCII.test(text)) return text.length
   let width = 0
-  for (const character of text) width += WIDE.test(character) ? 2 : NO_WIDTH.test(character) ? 0 : 1
+  for (const character of text)
+    width += WIDE_CHARACTER.test(character) ? 2 : ZERO_WIDTH_CHARACTER.test(character) ? 0 : 1
   return width
 }
 
 const ASCII = /^[ -~]*$/
-const WIDE =
+const WIDE_CHARACTER =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Emoji_Presentation}|[\u{20000}-\u{3fffd}]/u
-const NO_WIDTH = /\p{Mn}|\p{Me}|\p{Cf}/u
+const ZERO_WIDTH_CHARACTER = /\p{Mn}|\p{Me}|\p{Cf}/u
 
 /** Reduces the widest columns until the table fits. Undefined if that is not possible. */
 function shrinkWidthsToFit(
@@ -188,7 +190,7 @@ function shrinkWidthsToFit(
       undefined,
     )
     const width = widestOne === undefined ? 0 : (fitting[widestOne] ?? 0)
-    if (widestOne === undefined || width <= CUT_WIDTH_MIN) return undefined
+    if (widestOne === undefined || width <= TRUNCATED_WIDTH_MIN) return undefined
     fitting[widestOne] = width - 1
     over--
   }
@@ -196,7 +198,7 @@ function shrinkWidthsToFit(
 }
 
 function widthsOf(columns: readonly string[], cells: readonly (readonly string[])[]): number[] {
-  return columns.map((column, i) => widest([cellText(column), ...cells.map((row) => row[i] ?? '')]))
+  return columns.map((column, i) => maxDisplayWidth([cellText(column), ...cells.map((row) => row[i] ?? '')]))
 }
 
 /** Width of all columns with their gaps. */
@@ -209,11 +211,11 @@ function withoutFraction(cell: string): string {
   return TIME.test(cell) ? cell.replace(/\.\d{3}$/, '') : cell
 }
 
-function isFree(cell: string): boolean {
+function isTruncatable(cell: string): boolean {
   return (cell.includes(' ') && !TIME.test(cell)) || displayWidth(cell) > UNCUT_LENGTH_MAX
 }
 
-function pick(row: Row, columns: readonly string[]): Row {
+function pickColumns(row: Row, columns: readonly string[]): Row {
   return Object.fromEntries(columns.map((column) => [column, row[column]]))
 }
 
@@ -222,7 +224,7 @@ function chunks(text: string, size: number): string[] {
   let [line, width] = ['', 0]
   for (const character of text) {
     const added = displayWidth(character)
-    if (width + added > Math.max(size, CUT_WIDTH_MIN)) {
+    if (width + added > Math.max(size, TRUNCATED_WIDTH_MIN)) {
       lines.push(line)
       line = ''
       width = 0
@@ -233,6 +235,6 @@ function chunks(text: string, size: number): string[] {
   return [...lines, line]
 }
 
-function widest(texts: readonly string[]): number {
+function maxDisplayWidth(texts: readonly string[]): number {
   return texts.reduce((most, text) => Math.max(most, displayWidth(text)), 0)
 }

@@ -32,7 +32,7 @@ export function bold(text: string, environment: Terminal): string {
 
 const colours = { OK: 'green', WARNING: 'yellow', CRITICAL: 'red', UNKNOWN: 'magenta' } as const
 
-/** The state of a check in its colour. */
+/** Formats a check state (OK, WARNING, ...) in its terminal colour. */
 export function stateText(state: CheckState, environment: Terminal): string {
   return isColoured(environment) ? styleText(colours[state], state, { validateStream: false }) : state
 }

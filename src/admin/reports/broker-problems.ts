@@ -13,7 +13,7 @@ import { hasLeader, noLeaderReason } from '../cluster/raft-leader.ts'
 import { DISK_PERCENT, diskPercentOf, MEMORY_PERCENT } from '../cluster/runtime-info.ts'
 import { damagedObjectsText, isPlannedUsage, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
 import { countText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import type { ReplicationGroup } from '../topology/replication/replication-groups.ts'
 import type { BrokerSummary } from './broker-summaries.ts'
 import type { Problem } from './problem.ts'
@@ -52,13 +52,13 @@ async function masterProblem(
   const advice = slave && (await adviceForMaster(survey, { address: slave.address, brokerName: broker }))
   const finding = `${broker} accepts no messages: it has ${cause}.${advice ? ` To correct it, ${advice}` : ''}`
   // Suggest doctor for a broker without replicas: it may be running but advertise a wrong address.
-  const command = raft || members.length > 1 || slave ? replicationOf(broker) : ternmq('doctor')
+  const command = raft || members.length > 1 || slave ? replicationOf(broker) : ternmqCommand('doctor')
   return { severity: 'critical', kind: 'noMaster', broker, finding, command }
 }
 
 export function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {
   const { address, failure, group, isUp, problem } = summary
-  if (isCutOff(summary)) {
+  if (isCutOffRaftMember(summary)) {
     const { brokerName: broker } = group
     const finding = `In ${broker}, the members ${problem}.`
     return [
@@ -72,14 +72,14 @@ export function downProblems(summary: BrokerSummary, hasMaster: boolean): Proble
   return [{ severity: hasMaster ? 'warning' : 'critical', kind: 'brokerDown', ...about }]
 }
 
-function isCutOff({ group, member }: BrokerSummary): boolean {
+function isCutOffRaftMember({ group, member }: BrokerSummary): boolean {
   return group.raft?.members.find(({ name }) => name === member)?.isCutOff === true
 }
 
 export function replicaProblems(summary: BrokerSummary): Problem[] {
   const { address, group, isInSync, isMaster, isUp, lagBytes, lagMs = 0, problem } = summary
   const isLate = Boolean(lagBytes) && lagMs >= REPLICA_BEHIND_MS
-  if (isMaster || isCutOff(summary) || !(isUp ? !isInSync || isLate : lagBytes)) return []
+  if (isMaster || isCutOffRaftMember(summary) || !(isUp ? !isInSync || isLate : lagBytes)) return []
   const reason = isUp ? partsOfProblem(problem).reason : ''
   const how = lagBytes ? `is ${countText(lagBytes, 'byte')} behind` : 'is not in sync with'
   const finding = `${nameOf(summary)} ${how} its ${group.raft ? 'leader' : 'master'}${reason && `: ${reason}`}.`
@@ -91,7 +91,7 @@ export function replicaProblems(summary: BrokerSummary): Problem[] {
 export function storeProblems(summary: BrokerSummary, warnPercent: number): Problem[] {
   const { address, group, info } = summary
   if (!info || address === undefined) return []
-  const about = { broker: group.brokerName, address, command: ternmq('doctor') }
+  const about = { broker: group.brokerName, address, command: ternmqCommand('doctor') }
   const [refusal, percent = 0] = [info.get('messagesRefused'), diskPercentOf(info)]
   const problems: Problem[] = []
   if (refusal !== undefined) {
@@ -131,7 +131,7 @@ export function tierProblems(summary: BrokerSummary, lagLimitMs?: number): Probl
   const { address, group, info } = summary
   const tier = tierInfoOf(info)
   if (!tier) return []
-  const about = { broker: group.brokerName, address, command: ternmq('doctor') }
+  const about = { broker: group.brokerName, address, command: ternmqCommand('doctor') }
   const problems: Problem[] = []
   if (tier.problem !== undefined || isUploadLate(tier, lagLimitMs)) {
     const state =
@@ -159,7 +159,12 @@ export function tierProblems(summary: BrokerSummary, lagLimitMs?: number): Probl
 /** Reports low memory, and a slow disk or a wrong clock, which only a comparison with other replicas reveals. */
 export function machineProblems(summary: BrokerSummary): Problem[] {
   const { address, group, info } = summary
-  const about = { severity: 'warning', broker: group.brokerName, address, command: ternmq('doctor') } as const
+  const about = {
+    severity: 'warning',
+    broker: group.brokerName,
+    address,
+    command: ternmqCommand('doctor'),
+  } as const
   const member = group.raft?.members.find(({ name }) => name === summary.member)
   const aheadMs = Number(info?.get('clockAheadMs') ?? 0)
   const percent = Number(info?.get('memoryPercent') ?? 0)
@@ -173,7 +178,7 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
       kind: 'memory',
       count: percent,
       finding,
-      command: ternmq('broker', 'summary'),
+      command: ternmqCommand('broker', 'summary'),
     })
   }
   if (member && hasSlowDisk(member)) {
@@ -191,9 +196,7 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
   return problems
 }
 
-/**
- * Reports a broker that is still closed to clients: operators close one for maintenance and may forget to reopen it.
- */
+/** Reports a broker whose read or write permission is off, as operators may forget to restore it after maintenance. */
 function permissionProblems(summary: BrokerSummary): Problem[] {
   const { address, group, info, isMaster } = summary
   const permission = Number(info?.get(PERMISSION_INFO) ?? PERMISSION_DEFAULT)
@@ -203,7 +206,14 @@ function permissionProblems(summary: BrokerSummary): Problem[] {
   if (!isMaster || closed.length === 0) return []
   const broker = group.brokerName
   const finding = `${nameOf(summary)} is closed for ${closed.join(' and ')}: its brokerPermission is ${permission}.`
-  const command = ternmq('broker', 'set', 'brokerPermission', String(PERMISSION_DEFAULT), '--broker', broker)
+  const command = ternmqCommand(
+    'broker',
+    'set',
+    'brokerPermission',
+    String(PERMISSION_DEFAULT),
+    '--broker',
+    broker,
+  )
   return [{ severity: 'warning', kind: 'brokerClosed', broker, address, finding, command }]
 }
 
@@ -220,24 +230,29 @@ export async function namesrvProblems(survey: ReportingCluster): Promise<Problem
     } catch (error) {
       if (!isUnreachableError(error)) throw error
       const finding = `NameServer ${address} does not respond: ${error.message}.`
-      return [{ severity: 'warning', kind: 'namesrvDown', address, finding, command: ternmq('doctor') }]
+      return [
+        { severity: 'warning', kind: 'namesrvDown', address, finding, command: ternmqCommand('doctor') },
+      ]
     }
   })
   return found.flat()
 }
 
-/** Reports the transactions that a broker has parked after too many status checks. */
-export async function parkedProblems(survey: ReportingCluster, broker: BrokerAddress): Promise<Problem[]> {
-  const count = await parkedAt(survey, broker.address)
+/** Reports the RocketMQ transactions that a broker has given up on (parked) after too many status checks. */
+export async function parkedMessageProblems(
+  survey: ReportingCluster,
+  broker: BrokerAddress,
+): Promise<Problem[]> {
+  const count = await parkedTransactionCount(survey, broker.address)
   if (count === 0) return []
   const finding = `${broker.brokerName} has parked ${countText(count, 'transaction')} that no producer has decided.`
-  const command = ternmq('transaction', 'parked')
+  const command = ternmqCommand('transaction', 'parked')
   return [
     { severity: 'warning', kind: 'parkedTransactions', broker: broker.brokerName, count, finding, command },
   ]
 }
 
-async function parkedAt(survey: ReportingCluster, address: string): Promise<number> {
+async function parkedTransactionCount(survey: ReportingCluster, address: string): Promise<number> {
   try {
     return Number((await survey.broker(address, RequestCode.TERN_COUNT_PARKED)).extFields.count ?? 0)
   } catch (error) {
@@ -258,5 +273,5 @@ function nameOf({ address, group, id, isMaster, member, role }: BrokerSummary): 
 }
 
 export function replicationOf(broker: string): string {
-  return ternmq('broker', 'replication', '--broker', broker)
+  return ternmqCommand('broker', 'replication', '--broker', broker)
 }

@@ -55,7 +55,7 @@ export async function groupReportsAt(
   detail: ReportDetail,
 ): Promise<GroupReport[]> {
   try {
-    // When filtering by topic, all its groups are named, even those that the user may not see.
+    // With a topic filter, ask for the names of all its groups, even those that the user may not see.
     const fields = { group, topic, detail, [VISIBLE_ONLY]: topic === undefined && !needsAll }
     const request = { code: RequestCode.TERN_REPORT_GROUPS, fields }
     return await allPages(survey, broker, request, decodeGroupReports)
@@ -67,7 +67,7 @@ export async function groupReportsAt(
   }
 }
 
-/** Fetches a topic's groups singly: the topic permission reveals their names, but each lag needs its group's. */
+/** Fetches a topic's group reports one by one, for a user who may list the groups but not read every group's lag. */
 async function groupsOneByOne(
   survey: ReportingCluster,
   broker: BrokerAddress,

@@ -62,7 +62,7 @@ export async function brokerSummaries(
   // Contact all brokers at once, so that the timeouts of unresponsive ones overlap.
   const contacts = new Map(registered.map((broker) => [broker.address, contactOf(survey, broker)]))
   const [others] = await Promise.all([unregisteredMembers(survey, registered), ...contacts.values()])
-  checkRefusals(survey, await Promise.all(contacts.values()))
+  throwIfAllDeny(survey, await Promise.all(contacts.values()))
   for (const broker of others) contacts.set(broker.address, contactOf(survey, broker))
   const [groups] = await Promise.all([
     replicationGroups(survey, survey.clock, [...registered, ...others]),
@@ -96,7 +96,7 @@ export function summariesSeenBy(
 }
 
 /** @throws ClientError noPermission if no broker accepts the user */
-function checkRefusals(survey: ReportingCluster, contacts: readonly ContactResult[]): void {
+function throwIfAllDeny(survey: ReportingCluster, contacts: readonly ContactResult[]): void {
   const refusals = contacts.flatMap(({ refusal }) => refusal ?? [])
   if (refusals[0] && contacts.every(({ info }) => info === undefined)) throw refusals[0]
   for (const { message } of refusals) survey.warn(`the figures of a broker are left out: ${message}`)

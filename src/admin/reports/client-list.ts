@@ -10,7 +10,7 @@ import { groupReportsAt } from './broker-reports.ts'
 import { byName, type FromBroker, maxOf } from './merge.ts'
 import { type ReportingCluster, type ReportScope, unlessRefused } from './reporting-cluster.ts'
 
-/** One row for each client and each of its groups. */
+/** Builds the client list: one row for each pair of a client and a group that it belongs to. */
 export async function clientRows(survey: ReportingCluster, scope: ReportScope): Promise<Row[]> {
   const parts = await survey.collect(scope, async (broker) => {
     const groups = await groupReportsAt(survey, broker, scope, 'members')

@@ -5,7 +5,7 @@ import type { BrokerChoice } from '../cluster/cluster.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { blockedQueuesOfGroup } from '../groups/blocked-queues.ts'
 import type { ModuleTools } from '../verb.ts'
-import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
+import { brokerProblems, namesrvProblems, parkedMessageProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
 import { differenceProblems } from './difference-problems.ts'
 import { groupHealthOf } from './group-health.ts'
@@ -38,7 +38,7 @@ export async function clusterProblems(
     groupSummaries(survey, choice, 'ages').catch(orNone),
     survey
       .collect(choice, async (each) => {
-        const problems = await parkedProblems(survey, each)
+        const problems = await parkedMessageProblems(survey, each)
         for (const tools of modules) pushAll(problems, (await tools.problems?.(survey, each)) ?? [])
         return problems
       })

@@ -1,14 +1,14 @@
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, parseDisputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import { fetchClusterGroups, joinedLeaders } from '../topology/adoption/cluster-groups.ts'
 import { titleOf } from '../topology/adoption/differences.ts'
 import type { Problem } from './problem.ts'
 import type { ReportingCluster } from './reporting-cluster.ts'
 import { userProblems } from './user-problems.ts'
 
-/** Reports what `cluster upgrade` has left to do, and other user differences between servers. */
+/** Reports unfinished work of `cluster upgrade`, and users that differ between servers. */
 export async function differenceProblems(survey: ReportingCluster, choice: BrokerChoice): Promise<Problem[]> {
   if (choice.broker !== undefined) return []
   const clusters = new Set((await survey.selectedBrokers(choice)).map(({ cluster }) => cluster))
@@ -34,7 +34,7 @@ async function problemsOf(survey: ReportingCluster, cluster: string): Promise<Pr
         kind: 'outsideCatalogue',
         broker: group,
         finding: `${group} ${isJoined ? 'has another catalogue than' : 'is outside the catalogue of'} its cluster, so it can miss changes.`,
-        command: ternmq('cluster', 'upgrade', '--dry-run'),
+        command: ternmqCommand('cluster', 'upgrade', '--dry-run'),
       }),
     ),
     ...[...(await joined[0].all(DISPUTES))].map(
@@ -44,7 +44,7 @@ async function problemsOf(survey: ReportingCluster, cluster: string): Promise<Pr
         broker: groups[0],
         user: parseDisputeKey(id)[0] === USERS.name ? parseDisputeKey(id)[1] : undefined,
         finding: `The ${titleOf(id)} differs on ${groups.join(', ')}, and cannot be changed until you choose a version.`,
-        command: ternmq('cluster', 'resolve', ...parseDisputeKey(id).filter(Boolean)),
+        command: ternmqCommand('cluster', 'resolve', ...parseDisputeKey(id).filter(Boolean)),
       }),
     ),
   ]

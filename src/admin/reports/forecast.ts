@@ -1,8 +1,8 @@
 import type { MergedStep, ReplicaTrend } from './merged-trend.ts'
 
-const POINTS_MIN = 3
+const FORECAST_POINTS_MIN = 3
 
-/** The lag forecast uses only this many recent steps, because a backlog first grows and then shrinks. */
+/** The lag forecast uses only this many recent time steps, so that it follows a backlog that has begun to shrink. */
 const LAG_STEPS = 6
 
 /** Forecasts further ahead than this are not reported. */
@@ -51,7 +51,7 @@ function secondsFor(amount: number, perSecond: number): number | undefined {
 
 /** Fits a line through the points by least squares, and returns its slope. */
 function slopeOf(points: readonly (readonly [x: number, y: number])[]): number | undefined {
-  if (points.length < POINTS_MIN) return undefined
+  if (points.length < FORECAST_POINTS_MIN) return undefined
   const meanOf = (axis: 0 | 1): number => points.reduce((sum, point) => sum + point[axis], 0) / points.length
   const [meanX, meanY] = [meanOf(0), meanOf(1)]
   const spread = points.reduce((sum, [x]) => sum + (x - meanX) ** 2, 0)

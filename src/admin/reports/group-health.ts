@@ -1,13 +1,13 @@
 import type { Backlog, GroupReport, MemberReport } from '../../protocol/body/reports.ts'
 import { integer, type Option } from '../option.ts'
 
-/** A group is behind only if unread messages are this old. Clients commit every 5 s, so newer ones may be consumed. */
+/** A group counts as behind only if an unread message is this old, because clients commit offsets only every 5 s. */
 const BEHIND_MS = 10_000
 
 /** A member counts as slow if it is this many times further behind than the others. */
 const SLOW_FACTOR = 4
 
-export const stuckSeconds: Option<number> = integer(
+export const stuckSecondsOption: Option<number> = integer(
   60,
   { min: 0, max: 86_400 },
   'a group is stuck if one of its queues has unread messages and the same offset for so long',
@@ -35,7 +35,7 @@ export function groupHealthOf(
 
 /** Whether a member is far behind the others. Undefined if its lag and its messages in flight are unknown. */
 export function isSlow(member: MemberReport, all: readonly MemberReport[]): boolean | undefined {
-  if (member.inFlightMs !== undefined) return holdsLonger(member, all)
+  if (member.inFlightMs !== undefined) return acksMuchLater(member, all)
   if (member.queues === undefined) return undefined
   if (member.queues === 0 || member.lag === 0) return false
   if (member.ageMs === undefined) return undefined
@@ -48,10 +48,8 @@ export function isSlow(member: MemberReport, all: readonly MemberReport[]): bool
   )
 }
 
-/**
- * Whether a member holds messages far longer than the others. That alone shows a slow pop member, as all share queues.
- */
-function holdsLonger(member: MemberReport, all: readonly MemberReport[]): boolean {
+/** Whether a member leaves messages unacknowledged far longer than the others. This reveals a slow pop consumer. */
+function acksMuchLater(member: MemberReport, all: readonly MemberReport[]): boolean {
   const others = all.flatMap((each) => (each === member ? [] : (each.inFlightMs ?? [])))
   return others.length > 0 && (member.inFlightMs ?? 0) >= Math.max(BEHIND_MS, SLOW_FACTOR * medianOf(others))
 }

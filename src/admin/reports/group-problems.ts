@@ -1,9 +1,9 @@
-import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import { mismatchAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import { type BlockedQueue, blockedQueuesText, PENDING_COMMAND } from '../groups/blocked-queues.ts'
 import { countText, spanText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import { groupHealthOf, isSlow } from './group-health.ts'
 import { type GroupSummary, queuesOf } from './group-summaries.ts'
 import { byTopic } from './merge.ts'
@@ -36,22 +36,22 @@ function backlogProblems(summary: GroupSummary, stuckMs: number, holds: readonly
   const unread = unreadText(summary)
   if (state === 'disabled') {
     const finding = `Consuming is disabled for group ${group}, which has ${unread}.`
-    const command = ternmq('group', 'create', group, '--enable', 'true')
+    const command = ternmqCommand('group', 'create', group, '--enable', 'true')
     return [{ severity: 'warning', kind: 'groupDisabled', ...about, finding, command }]
   }
   const stuck = { kind: 'stuck', ...about, ...findStuckQueue(summary, topic, stuckMs) } as const
-  if (holds.length === 0) return [{ ...stuck, command: ternmq('group', 'queues', group) }]
+  if (holds.length === 0) return [{ ...stuck, command: ternmqCommand('group', 'queues', group) }]
   return [{ ...stuck, finding: `${stuck.finding} ${blockedQueuesText(holds)}`, command: PENDING_COMMAND }]
 }
 
-/** Reports messages that no consumer fetches: the lag, or else retries and redriven dead letters. */
+/** Reports a group that has no consumers but unread messages, retries or redriven dead letters. */
 export function noMembersProblems(summary: GroupSummary): Problem[] {
   const { group, lag = 0, retryLag = 0 } = summary
   if (lag + retryLag === 0 || groupHealthOf(summary, Number.POSITIVE_INFINITY) !== 'noMembers') return []
   const unread = lag > 0 ? unreadText(summary) : `${countText(retryLag, 'unread message')} in its retry topic`
   const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
   const about = lag > 0 ? { topic: worstTopicOf(summary, 'lag'), count: lag } : { count: retryLag }
-  const command = ternmq('group', 'queues', group)
+  const command = ternmqCommand('group', 'queues', group)
   return [{ severity: 'critical', kind: 'noMembers', group, ...about, finding, command }]
 }
 
@@ -83,14 +83,14 @@ function unsubscribedProblems({ group, parts }: GroupSummary): Problem[] {
   return byTopic(parts.flatMap(({ report }) => report.unsubscribed ?? [])).map(
     ({ lag = 0, topic }): Problem => {
       const finding = `Group ${group} has ${countText(lag, 'unread message')} in ${topic}, but no member subscribes to it, and no other group reads it. Subscribe to it, or skip the messages.`
-      const command = ternmq('offset', 'show', group, topic)
+      const command = ternmqCommand('offset', 'show', group, topic)
       return { severity: 'warning', kind: 'unsubscribed', group, topic, count: lag, finding, command }
     },
   )
 }
 
 function memberProblems({ contradictions = [], group, members = [] }: GroupSummary): Problem[] {
-  const command = ternmq('group', 'members', group)
+  const command = ternmqCommand('group', 'members', group)
   const problems = members
     .filter((member) => isSlow(member, members))
     .map((member): Problem => {
@@ -105,7 +105,7 @@ function memberProblems({ contradictions = [], group, members = [] }: GroupSumma
     })
   const [first] = contradictions
   if (!first) return problems
-  const finding = `The members of group ${group} contradict each other: ${first.text}. ${contradictionAdvice[first.kind].effect}.`
+  const finding = `The members of group ${group} contradict each other: ${first.text}. ${mismatchAdvice[first.kind].effect}.`
   return [...problems, { severity: 'warning', kind: 'contradiction', group, finding, command }]
 }
 
@@ -114,7 +114,7 @@ export function deadLetterProblems({ deadLetters = 0, deadLettersOpen, group }: 
   if (count === 0) return []
   const which = deadLettersOpen === undefined ? '' : ` that ${count === 1 ? 'was' : 'were'} not sent again`
   const finding = `Group ${group} has ${countText(count, 'dead letter')}${which}.`
-  const command = ternmq('dlq', 'redrive', group, '--dry-run')
+  const command = ternmqCommand('dlq', 'redrive', group, '--dry-run')
   return [{ severity: 'warning', kind: 'deadLetters', group, count, finding, command }]
 }
 

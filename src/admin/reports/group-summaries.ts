@@ -71,7 +71,7 @@ export function queuesOf({
 export function summaryOf(group: string, parts: readonly FromBroker<GroupReport>[]): GroupSummary {
   const reports = parts.map(({ report }) => report)
   const isBroadcasting = reports.some((report) => report.isBroadcasting)
-  // Ignore the backlog of a broadcasting group: a broker without its members can have stale offsets.
+  // Ignore the backlog of a broadcasting group: a broker to which no member is connected can have stale offsets.
   const all = reports
     .flatMap(({ topics }) => topics)
     .map((each) => (isBroadcasting ? { ...each, ...noBacklog() } : each))
@@ -101,7 +101,7 @@ export function summaryOf(group: string, parts: readonly FromBroker<GroupReport>
   }
 }
 
-/** Merges the member lists of all brokers. Most members are connected to all of them. */
+/** Merges the lists of a consumer group's members from all brokers, listing each member once. */
 function membersOf(parts: readonly FromBroker<GroupReport>[]): GroupMember[] {
   const found = new Map<string, GroupMember>()
   for (const { broker, report } of parts) {

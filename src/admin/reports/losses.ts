@@ -34,7 +34,7 @@ export function topicLosses(
   })
 }
 
-/** Warns of broker groups that are down: the catalogue deletes the topic there too, but it cannot be counted now. */
+/** Warns that a topic deletion also applies to broker groups that are down, whose messages cannot be counted now. */
 async function warnOfDownGroups(
   { cluster, warn }: VerbContext,
   scope: ReportScope & { readonly topic: string },
@@ -42,7 +42,7 @@ async function warnOfDownGroups(
   const listed = scope.broker === undefined ? await cluster.selectedBrokers(scope) : []
   const lists = await mapConcurrently(listed.filter(isMaster), ({ address }) =>
     sharedQueuesAt(cluster, address, scope.topic).catch((error) => {
-      // The report itself warns of an unreachable broker.
+      // Ignore an unreachable broker here, because the topic report warns of it.
       if (isUnreachableError(error)) return undefined
       throw error
     }),
@@ -75,7 +75,7 @@ export function groupLosses(
   })
 }
 
-/** Describes the retained Kafka records that would be lost with a topic. Empty if there are none. */
+/** Describes the old Kafka records, kept by the topic's retention, that deleting the topic would lose. May be empty. */
 async function retainedRecordsText(survey: ReportingCluster, scope: ReportScope): Promise<string> {
   const wanted = { topic: scope.topic, withSystem: true }
   const parts = await survey.collect(scope, (broker) => topicReportsAt(survey, broker, wanted))

@@ -3,7 +3,7 @@ import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.t
 import type { RequestId } from '../cluster/servers.ts'
 import { isUnsupportedRequest } from './reporting-cluster.ts'
 
-/** Fetches a report from a master. Undefined for a replica, which has no clients, or if the request is unsupported. */
+/** Fetches a report from a master. Undefined if the broker is a replica, or does not support the request. */
 export async function masterReportOf<Report>(
   cluster: Cluster,
   broker: BrokerAddress,

@@ -16,7 +16,7 @@ export function maxOf(values: Iterable<number | undefined>): number | undefined 
   return max
 }
 
-/** Collects the reports of all brokers by name, sorted. */
+/** Groups the reports of all brokers by topic or group name, sorted. */
 export function byName<Report>(
   parts: readonly BrokerReports<Report>[],
   nameOf: (report: Report) => string,

@@ -17,7 +17,7 @@ export interface MergedStep {
   readonly bytes: number | undefined
   /** The usage of the fullest disk, in %. */
   readonly diskPercent: number | undefined
-  /** Whether all groups have figures in this step. */
+  /** Whether every broker group has figures for this time step. */
   readonly isComplete: boolean
 }
 
@@ -46,7 +46,7 @@ export function mergedTrend(trends: readonly ReplicaTrend[]): { stepSeconds: num
   const steps: MergedStep[] = []
   for (let end = first; end <= last; end += stepSeconds)
     steps.push(
-      sumOf(
+      mergedStepOf(
         end,
         all.map((byEnd) => byEnd.get(end) ?? []),
       ),
@@ -54,7 +54,7 @@ export function mergedTrend(trends: readonly ReplicaTrend[]): { stepSeconds: num
   return { stepSeconds, steps }
 }
 
-function sumOf(end: number, groups: readonly (readonly TrendStep[])[]): MergedStep {
+function mergedStepOf(end: number, groups: readonly (readonly TrendStep[])[]): MergedStep {
   const known = groups.filter((steps) => steps.length > 0)
   const total = (figureOf: (steps: readonly TrendStep[]) => number | undefined): number | undefined => {
     const figures = known.flatMap((steps) => figureOf(steps) ?? [])
@@ -75,7 +75,7 @@ function sumOf(end: number, groups: readonly (readonly TrendStep[])[]): MergedSt
   }
 }
 
-/** Picks the samples to trust, the latest last: those of leaders, or else those of followers, which can lag. */
+/** Picks a broker group's metric samples, the latest last: the leaders' if there are any, as followers can lag. */
 function authoritativeSteps(steps: readonly TrendStep[]): TrendStep[] {
   const led = steps.filter(({ ledMs }) => ledMs > 0)
   return [...(led.length > 0 ? led : steps)].sort((one, other) => one.sampled - other.sampled)

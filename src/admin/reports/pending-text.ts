@@ -4,14 +4,14 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import type { ReportScope } from './reporting-cluster.ts'
 
-const NOUNS = [
+const PENDING_KIND_LABELS = [
   ['delayed', 'delayed message', 'delayed messages'],
   ['half', 'uncommitted message', 'uncommitted messages'],
   ['held', 'unacknowledged message', 'unacknowledged messages'],
   ['retries', 'retry', 'retries'],
 ] as const
 
-/** Fetches pending message counts. Undefined for RocketMQ, TernMQ before 0.12.0, or a user without permission. */
+/** Counts a broker's delayed, uncommitted, unacknowledged and retry messages. Undefined if unsupported or denied. */
 export async function pendingAt(
   cluster: Cluster,
   { address }: BrokerAddress,
@@ -29,7 +29,7 @@ export async function pendingAt(
 
 /** Adds up the counts of several brokers. */
 export function pendingSum(counts: readonly (PendingCounts | undefined)[]): PendingCounts {
-  const sum = (kind: (typeof NOUNS)[number][0]): number =>
+  const sum = (kind: (typeof PENDING_KIND_LABELS)[number][0]): number =>
     counts.reduce((total, each) => total + (each?.[kind] ?? 0), 0)
   const isPartial = counts.some((each) => each?.isPartial !== false)
   return { delayed: sum('delayed'), half: sum('half'), held: sum('held'), retries: sum('retries'), isPartial }
@@ -41,7 +41,7 @@ export function pendingSum(counts: readonly (PendingCounts | undefined)[]): Pend
  */
 export function pendingText(counts: readonly (PendingCounts | undefined)[]): string {
   const sums = pendingSum(counts)
-  const text = NOUNS.flatMap(([kind, one, many]) => {
+  const text = PENDING_KIND_LABELS.flatMap(([kind, one, many]) => {
     const sum = sums[kind]
     return sum === 0 ? [] : [`${sum} ${sum === 1 ? one : many}`]
   }).join(', ')

@@ -53,12 +53,12 @@ export type Problem = {
   readonly operation?: number | undefined
   readonly queue?: number | undefined
   readonly vhost?: string | undefined
-  /** The name of a queue in the virtual host. In contrast, `queue` is a queue of a topic. */
+  /** The name of an AMQP or JMS queue in the virtual host. The field `queue` is for a topic queue. */
   readonly queueName?: string | undefined
   readonly address?: string | undefined
   readonly client?: string | undefined
   readonly user?: string | undefined
-  /** The size of the problem. The unit depends on the problem's kind. */
+  /** A number that measures the problem, such as its unread messages. The unit depends on the problem's kind. */
   readonly count?: number | undefined
   /** A description of the problem, in one or two sentences. */
   readonly finding: string

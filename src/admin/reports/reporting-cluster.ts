@@ -19,7 +19,7 @@ import type { VerbContext } from '../verb.ts'
 /** How long a broker may take for its first response. */
 const FIRST_RESPONSE_MS = 2000
 
-/** If a broker does not respond, how much longer the other replicas of its group may take. */
+/** After one broker has timed out, how much longer to wait for the other replicas of its group. */
 const OTHER_RESPONSE_MS = 500
 
 /** The part of a cluster that a report is about. */
@@ -38,9 +38,9 @@ export interface BrokerReports<Report> {
 export class ReportingCluster extends Cluster {
   readonly clock: Clock
   readonly #warn: (text: string) => void
-  readonly #warned = new Set<string>()
-  readonly #responding = new Set<string>()
-  readonly #unresponsive = new Map<string, ClientError>()
+  readonly #printedWarnings = new Set<string>()
+  readonly #respondingBrokers = new Set<string>()
+  readonly #unresponsiveBrokers = new Map<string, ClientError>()
   #brokers: Promise<BrokerAddress[]> | undefined
 
   constructor({ clock, cluster, notify, warn }: Pick<VerbContext, 'clock' | 'cluster' | 'notify' | 'warn'>) {
@@ -60,19 +60,19 @@ export class ReportingCluster extends Cluster {
     fields?: Fields,
     body?: Buffer,
   ): Promise<RemotingCommand> {
-    const known = this.#unresponsive.get(address)
+    const known = this.#unresponsiveBrokers.get(address)
     if (known) throw known
     const request = super.broker(address, code, fields, body)
     try {
-      const isNew = !this.#responding.has(address)
+      const isNew = !this.#respondingBrokers.has(address)
       const response = await (isNew ? this.#awaitFirstResponse(address, request) : request)
       if (!response)
         throw new ClientError('timeout', `no response from ${address} within ${FIRST_RESPONSE_MS / 1000} s`)
-      this.#responding.add(address)
+      this.#respondingBrokers.add(address)
       return response
     } catch (error) {
-      if (!isUnreachableError(error)) this.#responding.add(address)
-      else if (!this.#responding.has(address)) this.#unresponsive.set(address, error)
+      if (!isUnreachableError(error)) this.#respondingBrokers.add(address)
+      else if (!this.#respondingBrokers.has(address)) this.#unresponsiveBrokers.set(address, error)
       throw error
     }
   }
@@ -107,8 +107,8 @@ export class ReportingCluster extends Cluster {
 
   /** Prints a warning, unless the same text was printed before. */
   warn(text: string): void {
-    if (!this.#warned.has(text)) this.#warn(text)
-    this.#warned.add(text)
+    if (!this.#printedWarnings.has(text)) this.#warn(text)
+    this.#printedWarnings.add(text)
   }
 
   /**
@@ -172,7 +172,7 @@ export class ReportingCluster extends Cluster {
     }
   }
 
-  /** Finds brokers by route, for a user with rights to only one topic or group. Anyone may read the default topic's. */
+  /** Finds brokers through topic routes, for a user who may not list the cluster's brokers. */
   async #brokersFromRoutes({ group, topic }: ReportScope, refusal: ClientError): Promise<BrokerAddress[]> {
     if (topic !== undefined) return this.readableBrokersOf(topic)
     if (group === undefined) throw refusal

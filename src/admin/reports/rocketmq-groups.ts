@@ -32,7 +32,7 @@ interface GroupQuery {
   readonly detail: ReportDetail
 }
 
-/** One group's data from RocketMQ's bulk requests for all groups. */
+/** One consumer group's offsets, taken from RocketMQ's bulk response for all groups. */
 interface Progress {
   readonly group: string
   readonly isEnabled: boolean | undefined
@@ -82,7 +82,7 @@ async function detailedReport(
     ...reportOf({ ...progress, queues }, consumers, topic),
     ...members,
     deadLetters: letters,
-    // Leave the unredriven dead letters unknown: counting them needs a search for the copy of each.
+    // Leave the number of dead letters not yet redriven unknown, because counting them needs a search for each.
     deadLettersOpen: letters === 0 ? 0 : undefined,
   }
 }
@@ -100,7 +100,7 @@ async function membersIfAllowed(
   group: string,
 ): Promise<ConsumerConnection | undefined | 'refused'> {
   try {
-    // This request does not create the group, unlike the request for a group's settings.
+    // This member query is safe for an unknown group. RocketMQ's settings query would create the group.
     return await consumersIfAny(survey, group, address)
   } catch (error) {
     if (!isForbidden(error)) throw error
@@ -143,7 +143,7 @@ function progressOf(group: string, isEnabled: boolean | undefined, list: readonl
   const queues: QueueBacklog[] = []
   for (const { offsetTable } of list)
     for (const [{ queueId, topic }, { brokerOffset, consumerOffset }] of offsetTable) {
-      // A negative offset means a static topic segment in which the group has no offset.
+      // A negative offset means that the group has committed nothing in this part of a static topic.
       const committed = consumerOffset < 0 ? undefined : consumerOffset
       const lag = committed === undefined ? undefined : Math.max(brokerOffset - committed, 0)
       const place = { topic, queue: queueId, committed, maxOffset: brokerOffset, member: undefined }
@@ -180,7 +180,7 @@ async function refineLags(
       queue.ageMs = queue.lag === 0 ? 0 : span && unreadAgeMs(span, survey.clock.nowMs())
     }
   })
-  // RocketMQ does not report when an offset last moved, only whether the group has fetched in the last minute.
+  // RocketMQ does not report when an offset last moved, so treat a group without recent fetches as stalled.
   if (outPerSecond === 0) for (const queue of queues) queue.stalledMs = queue.ageMs
 }
 

@@ -22,7 +22,7 @@ interface Group {
   readonly isAsking: boolean
 }
 
-/** The members of a group at a RocketMQ broker, and its queues with their members. */
+/** Fetches a consumer group's members from a RocketMQ broker, and finds which member owns each queue. */
 export async function rocketmqMembers(
   survey: ReportingCluster,
   { address, brokerName }: BrokerAddress,
@@ -62,7 +62,7 @@ export async function rocketmqMembers(
     if (member?.queues !== undefined && !listed.has(key) && !isRetryTopic(key)) member.queues++
   }
   const isKnown = connections.length < 2 || (isAsking && silent.length === 0)
-  const found = contradictionsOf(members)
+  const found = subscriptionConflicts(members)
   return { members, queues: owned, contradictions: isKnown || found.length > 0 ? found : undefined }
 }
 
@@ -102,7 +102,7 @@ function filterOf({ expressionType, subString, tagsSet }: SubscriptionData): str
   return tagsSet.toSorted().join(' || ') || subString.trim() || SUBSCRIBE_ALL
 }
 
-function contradictionsOf(members: readonly MemberReport[]): Contradiction[] {
+function subscriptionConflicts(members: readonly MemberReport[]): Contradiction[] {
   const [topic] = inconsistentTopics(members)
   if (topic === undefined) return []
   const declared = members.filter(({ filters = {} }) => Object.keys(filters).length > 0)

@@ -16,7 +16,7 @@ export const STORAGE_COLUMNS = {
   remoteBytes: { heading: 'remote', text: formatSize },
 }
 
-/** Size and retention of a topic on all its brokers. The limits are left out if the brokers differ. */
+/** Builds the cells for a topic's total size and its retention. The retention is omitted if the brokers differ. */
 export function storageCells(parts: readonly FromBroker<TopicReport>[]): Row {
   const retentions = parts.flatMap(({ report }) => report.retention ?? [])
   const texts = new Set(parts.flatMap(({ report }) => markedRetention(report) ?? []))
@@ -36,7 +36,7 @@ export function storageCells(parts: readonly FromBroker<TopicReport>[]): Row {
   }
 }
 
-/** Formats a topic's retention, naming any legacy setting that still has its old effect and would otherwise mislead. */
+/** Formats a topic's retention, and names any stored setting that still has the effect of an older release. */
 function markedRetention({ retention, unadopted }: TopicReport): string | undefined {
   return retention && `${retentionText(retention)}${unadopted ? `, with older setting ${unadopted}` : ''}`
 }

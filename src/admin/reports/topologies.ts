@@ -42,7 +42,7 @@ export async function catalogueProblems(
 ): Promise<TopologyProblem[]> {
   try {
     const all = (await topologiesOf(survey, choice)).flatMap(topologyProblems)
-    // If one broker group is selected, omit machine problems: one group says too little about its machines.
+    // If only one broker group is selected, omit machine problems, which need the state of all groups on a machine.
     return all.filter(({ machine }) => choice.broker === undefined || machine === undefined)
   } catch (error) {
     if (!(error instanceof ClientError)) throw error
@@ -56,7 +56,7 @@ async function topologyAt(
   reader: CatalogueReader,
   group: string | undefined,
 ): Promise<ClusterTopology> {
-  const overview = await settledOverview(survey, reader)
+  const overview = await overviewAfterCatchUp(survey, reader)
   const groups = overview.groups.filter(({ name }) => name === (group ?? name))
   const addresses = groups.flatMap(({ members }) => members.flatMap(({ address }) => address || []))
   const [answers, machines, operations] = await Promise.all([
@@ -68,7 +68,7 @@ async function topologyAt(
   return { cluster, overview: { ...overview, groups }, answers, machines: new Map(machines), operations }
 }
 
-async function settledOverview(
+async function overviewAfterCatchUp(
   { clock }: ReportingCluster,
   reader: CatalogueReader,
 ): Promise<CatalogueOverview> {

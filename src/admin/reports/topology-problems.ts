@@ -1,7 +1,7 @@
 import type { CATALOGUE_ALERT_KINDS } from '../../protocol/body/alerts.ts'
 import type { OperationStatus } from '../../protocol/catalogue/operations.ts'
-import { NO_LINK } from '../../protocol/catalogue/status.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { CANNOT_REACH_TEXT } from '../../protocol/catalogue/status.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import {
   type GroupState,
   groupStates,
@@ -12,11 +12,11 @@ import {
 } from '../topology/catalogue/topology.ts'
 import type { Problem } from './problem.ts'
 
-const STUCK_MS = 600_000
+const OPERATION_STUCK_MS = 600_000
 
 export type TopologyProblem = Problem & { readonly kind: (typeof CATALOGUE_ALERT_KINDS)[number] }
 
-/** Lists the problems that only the catalogue reveals. A running group reports its own missing members and leader. */
+/** Lists the problems that only the catalogue reveals, such as broker groups or machines that are down. */
 export function topologyProblems(topology: Topology): TopologyProblem[] {
   const { keeper, problem, revision } = topology.overview
   // Ignore drained groups, which may be stopped before they are removed.
@@ -29,10 +29,12 @@ export function topologyProblems(topology: Topology): TopologyProblem[] {
     : ''
   return [
     ...(problem === '' ? [] : [keeperDownProblem(keeper, problem + stalled)]),
-    ...machines.filter(({ health }) => health === 'down').map(machineDown),
+    ...machines.filter(({ health }) => health === 'down').map(machineDownProblem),
     ...groups.flatMap((group) => groupProblem(group, revision) ?? []),
-    ...failedStarts(topology),
-    ...topology.operations.filter(({ idleMs = 0 }) => idleMs >= STUCK_MS).map(operationStuck),
+    ...failedStartProblems(topology),
+    ...topology.operations
+      .filter(({ idleMs = 0 }) => idleMs >= OPERATION_STUCK_MS)
+      .map(stuckOperationProblem),
     ...(isAlone && needed.size > 1 ? [singleKeeperProblem(keeper, groups)] : []),
   ]
 }
@@ -48,14 +50,14 @@ export function keeperDownProblem(keeper: string, reason: string): TopologyProbl
   }
 }
 
-function machineDown({ members, name }: MachineState): TopologyProblem {
+function machineDownProblem({ members, name }: MachineState): TopologyProblem {
   const finding = `Machine ${name} is missing, with ${members.map(memberTitle).join(', ') || 'no brokers'}.`
   return {
     severity: 'warning',
     kind: 'machineDown',
     machine: name,
     finding,
-    command: ternmq('cluster', 'machines'),
+    command: ternmqCommand('cluster', 'machines'),
   }
 }
 
@@ -85,7 +87,7 @@ function groupProblem(
     const finding = `${name} has applied revision ${applied} of ${revision} of the catalogue${problem && `: ${problem}`}.`
     return { severity: 'warning', kind: 'catalogueBehind', ...about, count: revision - applied, finding }
   }
-  if (problem.startsWith(NO_LINK))
+  if (problem.startsWith(CANNOT_REACH_TEXT))
     return {
       severity: 'warning',
       kind: 'brokenLink',
@@ -98,7 +100,7 @@ function groupProblem(
   return { severity: 'warning', kind: 'awaitsCatalogue', ...about, address: waiting.address, finding }
 }
 
-function failedStarts({ machines }: Topology): TopologyProblem[] {
+function failedStartProblems({ machines }: Topology): TopologyProblem[] {
   return [...machines].flatMap(([machine, { members }]) => {
     const failures = members.flatMap((each) => (each.problem ? `${memberTitle(each)} (${each.problem})` : []))
     if (failures.length === 0) return []
@@ -108,12 +110,12 @@ function failedStarts({ machines }: Topology): TopologyProblem[] {
       kind: 'startFailed',
       machine,
       finding,
-      command: ternmq('cluster', 'machines'),
+      command: ternmqCommand('cluster', 'machines'),
     }
   })
 }
 
-function operationStuck({ id, idleMs = 0, progress, title }: OperationStatus): TopologyProblem {
+function stuckOperationProblem({ id, idleMs = 0, progress, title }: OperationStatus): TopologyProblem {
   const cause = progress?.waitsFor[0] ?? 'a step has not returned'
   const finding = `Operation ${id} (${title}) has made no progress for ${Math.floor(idleMs / 60_000)} min: ${cause}.`
   return {
@@ -121,7 +123,7 @@ function operationStuck({ id, idleMs = 0, progress, title }: OperationStatus): T
     kind: 'operationStuck',
     operation: id,
     finding,
-    command: ternmq('cluster', 'operations'),
+    command: ternmqCommand('cluster', 'operations'),
   }
 }
 
@@ -130,10 +132,12 @@ function singleKeeperProblem(keeper: string, groups: readonly GroupState[]): Top
     ({ isRaft, members, state }) => isRaft && members.length >= 3 && state === 'active',
   )
   const finding = `The keeper ${keeper} is a single broker, and brokers on other machines need it for their start. Move the catalogue to a Raft group.`
-  const command = better ? ternmq('cluster', 'move-catalogue', better.name) : ternmq('cluster', 'groups')
+  const command = better
+    ? ternmqCommand('cluster', 'move-catalogue', better.name)
+    : ternmqCommand('cluster', 'groups')
   return { severity: 'warning', kind: 'singleKeeper', broker: keeper, finding, command }
 }
 
 function membersCommand(group: string): string {
-  return ternmq('cluster', 'members', '--broker', group)
+  return ternmqCommand('cluster', 'members', '--broker', group)
 }

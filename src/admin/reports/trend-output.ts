@@ -1,5 +1,5 @@
 import { decodeTrend, TREND_RANGES } from '../../protocol/body/trends.ts'
-import { askAll, type Server } from '../cluster/ask-all.ts'
+import { mergeListsOfServers, type Server } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
 import type { RequestId } from '../cluster/servers.ts'
 import { oneOf } from '../option.ts'
@@ -9,7 +9,7 @@ import { diskForecast, type LagForecast, lagForecast } from './forecast.ts'
 import { mergedTrend, type ReplicaTrend } from './merged-trend.ts'
 import { withShortTimeouts } from './short-timeouts.ts'
 
-export const trendRange = oneOf('1h', TREND_RANGES, 'how far to look back')
+export const trendRangeOption = oneOf('1h', TREND_RANGES, 'how far to look back')
 
 export const trendTexts = {
   empty: 'Nothing was recorded in this range.',
@@ -24,7 +24,7 @@ export async function trendsAt(
   fields: Fields,
 ): Promise<ReplicaTrend[]> {
   const context = withShortTimeouts(given)
-  const found = await askAll(context, brokers, async ({ address }) => {
+  const found = await mergeListsOfServers(context, brokers, async ({ address }) => {
     const { body } = await context.cluster.broker(address, code, fields)
     return body.length > 0 ? [decodeTrend(body)] : []
   })

@@ -3,7 +3,7 @@ import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
 import { type FileAcl, type FileUser, fetchAcl, hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
 import { namesOf } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import type { Problem } from './problem.ts'
 import type { ReportingCluster } from './reporting-cluster.ts'
@@ -31,7 +31,7 @@ export async function userProblems(survey: ReportingCluster, choice: BrokerChoic
     const own = await holdersOf(brokers)
     const all = [...own, ...namesrvs]
     const problems = differences(all, isShared ? own : all)
-    // Users with only password hashes are not copied outside their broker group, so they may differ.
+    // Users with password hashes but no password stay in their broker group, so they may differ between servers.
     const hashed = await hashedUsersAt(survey, problems.length > 0 ? brokers : [])
     return problems.filter(({ user = '' }) => !hashed.has(user))
   })
@@ -84,7 +84,7 @@ function stateDifference(holders: readonly ServerAcl[], user: string): Differenc
   const places = groups.map(([state, names]) => `${state} on ${names}`)
   return {
     finding: `User ${user} is ${places.join(', and ')}. ${REPEAT_CHANGE_ADVICE}`,
-    command: ternmq('acl', 'users', '--username', user),
+    command: ternmqCommand('acl', 'users', '--username', user),
   }
 }
 
@@ -94,7 +94,7 @@ function policyDifference(holders: readonly ServerAcl[], user: string): Differen
   if (!first || !second) return undefined
   return {
     finding: `User ${user} has other policies on ${first[1]} than on ${second[1]}. ${REPEAT_CHANGE_ADVICE}`,
-    command: ternmq('acl', 'list', '--subject', subject),
+    command: ternmqCommand('acl', 'list', '--subject', subject),
   }
 }
 

@@ -10,8 +10,8 @@ interface TopicPlacement {
 }
 
 /**
- * Chooses the masters for a topic. Some clients cannot use a topic on several brokers, so a topic that they can use now
- * stays on its broker, unless the user asks to spread it.
+ * Chooses the masters for a topic. Some Kafka clients cannot use a topic that spans brokers, so a topic that they can
+ * use now stays on its broker, unless the user asks to spread it.
  */
 export async function mastersForTopic(
   { cluster, dialects }: VerbContext,
@@ -25,7 +25,9 @@ export async function mastersForTopic(
     if (having.length < 2 && (await cluster.topicConfig(master.address, topic))) having.push(master)
   const [only, second] = having
   if (!only || second) return { masters, notes: [] }
-  const dialect = (await dialects.servedAt(only.address)).find(({ numbersPartitions }) => numbersPartitions)
+  const dialect = (await dialects.enabledDialectsAt(only.address)).find(
+    ({ numbersPartitions }) => numbersPartitions,
+  )
   if (!dialect) return { masters, notes: [] }
   const shared = await sharedQueuesAt(cluster, only.address, topic)
   if (shared && shared.length > 1) return { masters, notes: [] }

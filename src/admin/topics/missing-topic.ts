@@ -35,7 +35,7 @@ export async function withCauseOfMissingTopic(cluster: Cluster, error: unknown):
   }
 }
 
-/** Returns the selected masters that have a topic. If none has it, returns all, and lets them accept or refuse. */
+/** Returns the selected masters that have a topic, or all selected masters if none has it. */
 export async function mastersWithTopic(
   cluster: Cluster,
   where: BrokerChoice & { readonly topic: string },

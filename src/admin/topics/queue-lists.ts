@@ -12,7 +12,7 @@ export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 export interface OrderedTopic {
   readonly topic: string
   readonly brokerName: string
-  /** The broker's address. Set if a catalogue may have placed the topic on other brokers. */
+  /** The broker's address. Set if the topic's queues must be looked up there, as a catalogue may have placed them. */
   readonly address?: string
   readonly queues: number
   readonly wasOrdered: boolean
@@ -31,7 +31,7 @@ export function orderedTopics(
     })
 }
 
-/** The fixed queue list of a topic. Undefined if it has none. */
+/** Fetches the fixed list of brokers and queue counts that NameServers store for an ordered topic, if any. */
 export function queueListOf(cluster: Cluster, topic: string): Promise<string | undefined> {
   return namesrvValueOf(cluster, { namespace: ORDER_NAMESPACE, key: topic })
 }
@@ -85,7 +85,7 @@ export async function ensureQueueLists(cluster: Cluster, all: readonly OrderedTo
   return notes.flat()
 }
 
-/** Builds queue list items such as `broker-a:4`. Resolves brokers selected by address, and a catalogue's placement. */
+/** Builds an ordered topic's queue list as items such as `broker-a:4`, looking up broker names where needed. */
 async function listItems(cluster: Cluster, parts: readonly OrderedTopic[]): Promise<string[]> {
   const brokers = parts.some(({ brokerName }) => brokerName.includes(':')) ? await cluster.brokers() : []
   const items = await mapConcurrently(parts, async ({ address, brokerName, queues, topic }) => {

@@ -3,13 +3,13 @@ import { durationMsOf, sizeBytesOf } from '../../base/written/amounts.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import { type InputOf, type Option, text } from '../option.ts'
 
-/** The topic retention options. A number needs a unit, because a wrong guess would delete messages. */
+/** The topic retention options. Their values need a unit, because guessing a wrong unit would delete messages. */
 export const retentionOptions = {
-  retention: limitOption('time', 'how long messages are kept', durationMsOf, [
+  retention: retentionLimitOption('time', 'how long messages are kept', durationMsOf, [
     'a time such as 12h or 30d',
     'forever',
   ]),
-  retentionSize: limitOption('size', 'how much each queue keeps', sizeBytesOf, [
+  retentionSize: retentionLimitOption('size', 'how much each queue keeps', sizeBytesOf, [
     'a size such as 10GiB',
     'unlimited',
   ]),
@@ -22,7 +22,7 @@ export function retentionConfig({ retention, retentionSize }: InputOf<typeof ret
     .join(',')
 }
 
-function limitOption(
+function retentionLimitOption(
   form: string,
   about: string,
   amountOf: (text: string) => number | undefined,

@@ -16,18 +16,18 @@ export async function topicEndsAt(
   emptyMax: number,
 ): Promise<ReadonlyMap<string, number>> {
   try {
-    return await endsInPages(servers, address, emptyMax)
+    return await fetchEndOffsetPages(servers, address, emptyMax)
   } catch (error) {
     // RocketMQ lacks the bulk request, so fall back to one request per topic.
     if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
     const topics = [...(await topicsOf(servers, address)).keys()]
     return new Map(
-      await mapConcurrently(topics, async (topic) => [topic, await endOf(servers, address, topic)]),
+      await mapConcurrently(topics, async (topic) => [topic, await endOffsetSumOf(servers, address, topic)]),
     )
   }
 }
 
-async function endsInPages(
+async function fetchEndOffsetPages(
   servers: Servers,
   address: string,
   emptyMax: number,
@@ -43,7 +43,7 @@ async function endsInPages(
   }
 }
 
-async function endOf(servers: Servers, address: string, topic: string): Promise<number> {
+async function endOffsetSumOf(servers: Servers, address: string, topic: string): Promise<number> {
   try {
     const { body } = await servers.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
     return [...decodeTopicStats(body).offsetTable.values()].reduce((sum, { maxOffset }) => sum + maxOffset, 0)

@@ -16,7 +16,7 @@ export interface TopicPart {
   readonly brokerName: string
   /** The names of the other brokers in the topic's route. */
   readonly others: readonly string[]
-  /** The fixed queue list of the whole topic. */
+  /** For an ordered topic, the list of all its brokers and queue counts that the NameServers store. */
   readonly queueList: string | undefined
 }
 
@@ -47,7 +47,7 @@ export async function topicPartOf(
   return { topic, brokerName, others, queueList: await queueListOf(cluster, topic) }
 }
 
-/** Returns notes on what still directs clients to a deleted topic part. No request removes one broker from a route. */
+/** Returns notes on routes that still direct clients to the broker from which the topic was deleted. */
 export async function staleRouteNotes(context: VerbContext, part: TopicPart): Promise<string[]> {
   const { brokerName, others, queueList, topic } = part
   const notes: string[] = []

@@ -56,7 +56,7 @@ function noteCell({ topicSettings }: Dialect, name: string, value: string | unde
   return note ? { note } : {}
 }
 
-/** Warns once of each setting whose new value is not fully honoured. */
+/** Warns once about each changed topic setting that the broker stores but does not fully implement. */
 export function warnOfUnhonouredSettings({ warn }: VerbContext, changes: readonly SettingChange[]): void {
   const sentences = changes.flatMap(({ dialect, name, value }) => {
     const { note } = noteCell(dialect, name, value)
@@ -120,7 +120,7 @@ export async function changeSettings(
   if (changes.length === 0) return
   const found = await topicAt(cluster, address, topic, { withKafka: true })
   if (!found) throw new ClientError('topicNotExist', `topic ${topic} does not exist on ${brokerName}`)
-  // A request lists only the attributes that change, so start with none.
+  // Start with no attributes, because an update request lists only the attributes that change.
   const config: TopicConfig = { ...found.config, attributes: new Map() }
   for (const { dialect, name, value } of changes) {
     const present = dialect.topicSettings?.of(config)
@@ -156,7 +156,7 @@ export async function warnIfStillUploaded(
       )
 }
 
-/** Warns if a topic's name or settings belong to a protocol whose clients cannot use it across these brokers. */
+/** Warns if a topic seems meant for a protocol, such as Kafka, whose clients cannot use it across these brokers. */
 export async function warnIfSpread(
   { cluster, spelling, warn }: VerbContext,
   { changes, topic }: { readonly topic: string; readonly changes: readonly SettingChange[] },

@@ -7,7 +7,7 @@ import { mapConcurrently, putInParts } from '../cluster/many-requests.ts'
 import { consumeStatsOf } from '../groups/group-progress.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 
-/** Messages in the queues of a topic from a given queue id on. */
+/** The number of messages in those queues of a topic whose id is at least a given one. */
 interface StoredMessageCount {
   readonly messages: number
   /** The highest id of a queue that has messages, plus 1. */

@@ -15,7 +15,7 @@ export const USER_MISSING_ERROR = /the (user|acl|subject of \S+) is not exist/i
 interface UserChange {
   /** The user, if the change is about a single one. */
   readonly username?: string
-  /** Whether a server without the user needs no change. */
+  /** Whether the change is a removal, so that a server that lacks the user needs no change. */
   readonly isRemoval?: boolean
   /** Applies the change on one server. Returns false if there was nothing to change. */
   applyTo(server: BrokerAddress, isMaster: boolean, servers: UserServers): Promise<boolean>
@@ -32,13 +32,13 @@ export async function changeUsers(
   { isRemoval, applyTo, username = '' }: UserChange,
 ): Promise<{ readonly names: string; readonly brokers: number }> {
   const servers = await UserServers.of(context, places)
-  const kept = servers.slavesAndNamesrvs.filter((server) => servers.isForeign(server, username))
+  const kept = servers.slavesAndNamesrvs.filter((server) => servers.isUsedByOtherCluster(server, username))
   if (kept.length > 0)
     context.warn(
       `user ${username} stays unchanged on ${namesOf(kept)}, as another cluster may need it. --with-namesrv changes it there too`,
     )
   const all = [...servers.masters, ...servers.slavesAndNamesrvs.filter((server) => !kept.includes(server))]
-  const { changed, errors } = await tryEach(all, (server) =>
+  const { changed, errors } = await applyToEachServer(all, (server) =>
     applyTo(server, servers.masters.includes(server), servers),
   )
   if (changed.length === 0) await servers.markDifferingAsMissed(username)
@@ -51,16 +51,16 @@ export async function changeUsers(
         `${server.brokerName} has this user already, and keeps its password and type. To make them the same, use ternmq acl update-user`,
       )
     else if (!USER_MISSING_ERROR.test(error.message)) servers.recordFailure(server, error)
-    // A user with only password hashes is not copied outside its broker group, so other servers may lack it.
+    // A user with password hashes but no password stays in its broker group, so other servers may lack it.
     else if (!isRemoval && !(await hashedUsersAt(context.cluster, changed)).has(username))
       servers.markMissed(server.brokerName, 'it lacks the user, which ternmq acl create-user adds')
   await servers.awaitSlaves()
   const failure = servers.failure(changed)
   if (failure !== undefined) throw new MqError('refused', failure)
-  return { names: servers.namesWith(changed), brokers: servers.groupsAmong(changed) }
+  return { names: servers.namesWith(changed), brokers: servers.groupCountOf(changed) }
 }
 
-async function tryEach(
+async function applyToEachServer(
   all: readonly BrokerAddress[],
   make: (server: BrokerAddress) => Promise<boolean>,
 ): Promise<{ changed: BrokerAddress[]; errors: Map<BrokerAddress, ClientError> }> {
@@ -76,13 +76,13 @@ async function tryEach(
   return { changed, errors }
 }
 
-/** Returns the first error if the errors show that the change is wrong, rather than a server. */
+/** Returns the first error if the servers' errors show that the change itself is invalid. Otherwise undefined. */
 function commonRefusal(errors: readonly ClientError[], servers: UserServers): ClientError | undefined {
   const isAboutUser = ({ message }: ClientError): boolean =>
     USER_EXISTS_ERROR.test(message) || USER_MISSING_ERROR.test(message)
   const [first, ...rest] = errors
-  // A server that was not reached may have different users, so a user error is not conclusive.
-  if (!first || (isAboutUser(first) && servers.hasMissed)) return undefined
+  // An error such as "user is missing" is not conclusive if a server was not reached, as it may have other users.
+  if (!first || (isAboutUser(first) && servers.hasMissedServers)) return undefined
   if (first.retriable) return undefined
   const isAlike = (error: ClientError): boolean =>
     error.code === first.code && isAboutUser(error) === isAboutUser(first)

@@ -7,7 +7,7 @@ import type { VerbContext } from '../verb.ts'
 
 /** The brokers that share one catalogue, from which they get changes to users, policies, quotas and devices. */
 export class JoinedServers {
-  /** The master that is sent the change on behalf of all. Its `brokerName` lists all running groups. */
+  /** The one master that gets the request for the whole catalogue. Its `brokerName` lists all running groups. */
   readonly master: BrokerAddress
   readonly running: readonly string[]
   readonly #reader: CatalogueReader
@@ -78,13 +78,13 @@ export class JoinedServers {
   }
 }
 
-/** Lists the servers that follow a catalogue and have users. Watchers without an address have none. */
+/** Lists the servers that get their users from a catalogue. Catalogue watchers without an address have no users. */
 function serversIn({ groups, watchers }: CatalogueOverview): FollowerState[] {
   return [...groups, ...watchers.filter(({ address }) => address !== '')]
 }
 
 function stoppedServers(overview: CatalogueOverview): FollowerState[] {
-  // If the keeper is down, the change fails anyway, so list nothing.
+  // List no servers while the catalogue's keeper group is down, because the user change fails anyway.
   const all = overview.problem === '' ? serversIn(overview) : []
   return all.filter(({ liveness }) => liveness === 'down' || liveness === 'waiting')
 }

@@ -5,8 +5,8 @@ import { done, NothingDeletedError, type Output } from '../verb.ts'
 import { namesrvHasUsers } from './namesrv-users.ts'
 
 /**
- * Whether `--broker` is the address of a slave or a NameServer. Scripts for releases before 0.12.0 repeat each
- * change there, and must not fail because the change for the masters has reached that server too.
+ * Whether `--broker` is the address of a slave or a NameServer. Old scripts repeat each user change there, and must not
+ * fail just because the change has already been replicated to that server.
  */
 export async function mayBeRepeated(cluster: Cluster, { broker }: BrokerChoice): Promise<boolean> {
   if (!broker?.includes(':')) return false

@@ -2,7 +2,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { fetchAcl } from '../cluster-file/acl-file.ts'
 
-/** Asks whether a server replicates its master's users, and which catalogues it follows. Unreported before 0.12.0. */
+/** Asks whether a server replicates its master's users, and which catalogues it follows. Needs release 0.12.0. */
 export async function userSourcesOf(
   cluster: Cluster,
   address: string,
@@ -23,14 +23,14 @@ export async function hasCopiedUsers(cluster: Cluster, master: string, slave: st
   const digests = await readBoth(
     async (address) => (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields.usersDigest,
   )
-  // Releases before 0.12.0 have no digest, so compare the user lists, although these do not show a new password.
+  // Releases before 0.12.0 report no hash of their users, so compare the user lists, which miss password changes.
   const [original, copy] = digests.includes(undefined)
     ? await readBoth(async (address) => JSON.stringify(await fetchAcl(cluster, address)))
     : digests
   return original === copy
 }
 
-/** Treats a denial as a state to compare: if a change locks the caller out, a slave has it once it denies too. */
+/** Turns "access denied" into a comparable value: after the caller is locked out, an up-to-date slave denies too. */
 function denialAsState(error: unknown): string {
   if (isForbidden(error)) return 'refused'
   throw error

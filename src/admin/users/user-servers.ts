@@ -37,11 +37,9 @@ export interface UserServerChoice extends BrokerChoice {
 
 /** The servers that a change of users or policies must reach, and those that it has missed. */
 export class UserServers {
-  /** The masters to send the change to. One master represents all brokers of its catalogue. */
+  /** The masters to send the change to: one per catalogue, which passes it on, and each master without a catalogue. */
   readonly masters: readonly BrokerAddress[]
-  /**
-   * All selected masters. Those represented by another come first, as a user change can lock the caller out of them.
-   */
+  /** All selected masters. Those reached through a catalogue come first, as a user change can lock the caller out. */
   readonly chosenMasters: readonly BrokerAddress[]
   readonly #joined: readonly JoinedServers[]
   readonly #context: VerbContext
@@ -50,7 +48,7 @@ export class UserServers {
   readonly #replicatingSlaves = new Set<BrokerAddress>()
   /** The NameServers that get the change from a catalogue. */
   readonly #catalogueNamesrvs: BrokerAddress[] = []
-  readonly #misses: string[] = []
+  readonly #missedServers: string[] = []
   /** Maps each NameServer to the users that must not be changed there. */
   readonly #namesrvs = new Map<BrokerAddress, ReadonlySet<string>>()
 
@@ -63,7 +61,7 @@ export class UserServers {
     this.#joined = joined
     this.masters = oncePerCatalogue(masters, joined)
     this.chosenMasters = masters.toSorted(
-      (one, other) => Number(this.isRepresented(other)) - Number(this.isRepresented(one)),
+      (one, other) => Number(this.isReachedViaCatalogue(other)) - Number(this.isReachedViaCatalogue(one)),
     )
   }
 
@@ -96,31 +94,31 @@ export class UserServers {
   }
 
   /** Whether a master gets the change through the catalogue, from another master. */
-  isRepresented({ address }: BrokerAddress): boolean {
+  isReachedViaCatalogue({ address }: BrokerAddress): boolean {
     return !this.masters.some((each) => each.address === address)
   }
 
-  /** Joins the names of these servers and of the NameServers that follow their catalogue. */
+  /** Lists the names of the changed servers as text, plus the NameServers that get the change from their catalogue. */
   namesWith(changed: readonly BrokerAddress[]): string {
     const isShared = this.#joined.some(({ master }) => changed.includes(master))
     return namesOf(isShared ? [...changed, ...this.#catalogueNamesrvs] : changed)
   }
 
-  /** Counts the broker groups that these servers represent. */
-  groupsAmong(servers: readonly BrokerAddress[]): number {
+  /** Counts the broker groups that a change sent to these servers reaches, directly or through a catalogue. */
+  groupCountOf(servers: readonly BrokerAddress[]): number {
     const sizeOf = (server: BrokerAddress): number =>
       this.#joined.find(({ master }) => master === server)?.running.length || 1
     return servers.reduce((sum, each) => sum + (this.masters.includes(each) ? sizeOf(each) : 0), 0)
   }
 
-  /** Marks lagging servers as missed. Used when nothing needed changing, as an earlier run may not have reached all. */
+  /** Records servers that lag behind the catalogue as not reached, since they may lack an earlier run's change. */
   markLaggingAsMissed(): void {
-    if (this.hasMissed) return
+    if (this.hasMissedServers) return
     for (const name of this.#joined.flatMap(({ laggingServers }) => laggingServers))
       this.markMissed(name, 'it is unreachable, and lacks earlier changes')
   }
 
-  /** Like `markLaggingAsMissed`, and also marks groups that have their own, conflicting version of the user. */
+  /** Records as not reached the servers that lag behind the catalogue or have a conflicting version of the user. */
   async markDifferingAsMissed(username: string): Promise<void> {
     this.markLaggingAsMissed()
     for (const joined of this.#joined)
@@ -130,7 +128,7 @@ export class UserServers {
       })
   }
 
-  /** Whether a broker group that this server represents has its own, conflicting version of a user. */
+  /** Whether a broker group in this server's catalogue has its own, conflicting version of a user. */
   async isDisputedAt(server: BrokerAddress, username: string): Promise<boolean> {
     const groups = await this.#joined.find(({ master }) => master === server)?.groupsDisputingUser(username)
     return groups !== undefined && groups.length > 0
@@ -141,19 +139,19 @@ export class UserServers {
   }
 
   /** Whether a server must keep a user and its policies, because another cluster may need them. */
-  isForeign(server: BrokerAddress, username: string): boolean {
+  isUsedByOtherCluster(server: BrokerAddress, username: string): boolean {
     return this.#namesrvs.get(server)?.has(username) === true
   }
 
-  get hasMissed(): boolean {
-    return this.#misses.length > 0
+  get hasMissedServers(): boolean {
+    return this.#missedServers.length > 0
   }
 
   markMissed(name: string, reason: string): void {
-    this.#misses.push(`${name} (${reason})`)
+    this.#missedServers.push(`${name} (${reason})`)
   }
 
-  /** Records a failed change. A slave that ignored it because it replicates its users does not count as missed. */
+  /** Records that a server failed to apply the change, unless it is a slave that gets its users by replication. */
   recordFailure(server: BrokerAddress, error: Error): void {
     const isIgnored = error instanceof ClientError && error.code === 'notMaster'
     // A NameServer may have started to follow the catalogue during the command.
@@ -162,7 +160,7 @@ export class UserServers {
     else this.markMissed(server.brokerName, error.message)
   }
 
-  /** Waits until the slaves have replicated the change. Those that have not are marked as missed. */
+  /** Waits until the slaves have replicated the change. Those that time out are recorded as not reached. */
   async awaitSlaves(): Promise<void> {
     const { clock, cluster, signal } = this.#context
     const untilMs = clock.monoMs() + COPY_MS_MAX
@@ -178,15 +176,15 @@ export class UserServers {
   }
 
   /** Lists the servers that the change did not reach, each with the reason. */
-  get missedText(): string {
-    return this.#misses.join(', ')
+  get missedServersText(): string {
+    return this.#missedServers.join(', ')
   }
 
-  /** Builds the error text about missed servers. Undefined if none was missed. */
+  /** Builds the error text about the servers that the change did not reach. Undefined if it reached all. */
   failure(changed: readonly BrokerAddress[]): string | undefined {
-    if (!this.hasMissed) return undefined
+    if (!this.hasMissedServers) return undefined
     const made = changed.length > 0 ? `It was made on ${namesOf(changed)}.` : 'No server has confirmed it.'
-    return `The change has missed ${this.missedText}. ${made} Remove the cause, and repeat the change.`
+    return `The change has missed ${this.missedServersText}. ${made} Remove the cause, and repeat the change.`
   }
 
   async #findSlaves(master: BrokerAddress, chosen: readonly BrokerAddress[]): Promise<void> {
@@ -200,7 +198,7 @@ export class UserServers {
       const slave = { ...replica, brokerName: `${replica.brokerName} at ${replica.address}` }
       await this.#runOrMarkMissed(slave, async () => {
         const { clusterIds, isCopy } = await userSourcesOf(cluster, slave.address)
-        if (this.#isFollowing(clusterIds)) return
+        if (this.#followsCatalogue(clusterIds)) return
         if (isCopy) this.#replicatingSlaves.add(slave)
         this.#slaves.set(slave, master.address)
       })
@@ -211,7 +209,7 @@ export class UserServers {
     const { cluster, warn } = this.#context
     const failures = new Map<string, string>()
     const found = await namesrvsWithUsers(cluster, (name, { message }) => failures.set(name, message))
-    // Only warn, or every change would fail while one machine of a group is down together with its NameServer.
+    // Only warn of an unreachable NameServer that probably needs no change, or its outage would fail every change.
     const othersHaveNone = found.length === 0 && failures.size < cluster.client.admin.namesrvAddresses.length
     for (const [name, reason] of failures)
       if (othersHaveNone || this.#joined.some((each) => each.hasNamesrvs))
@@ -221,7 +219,7 @@ export class UserServers {
       await this.#runOrMarkMissed(server, async () => {
         if (
           this.#joined.length > 0 &&
-          this.#isFollowing((await userSourcesOf(cluster, server.address)).clusterIds)
+          this.#followsCatalogue((await userSourcesOf(cluster, server.address)).clusterIds)
         ) {
           this.#catalogueNamesrvs.push(server)
           return
@@ -232,7 +230,7 @@ export class UserServers {
       })
   }
 
-  #isFollowing(clusterIds: readonly string[]): boolean {
+  #followsCatalogue(clusterIds: readonly string[]): boolean {
     return this.#joined.some(({ clusterId }) => clusterIds.includes(clusterId))
   }
 
@@ -241,7 +239,7 @@ export class UserServers {
       await ask()
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      // A broker that waits for the catalogue gets the change before it serves, so it is not missed.
+      // A broker that waits for the catalogue gets the change before it serves clients, so this is no failure.
       if (this.#joined.length === 0 || !error.message.includes(WAITS_FOR_CATALOGUE))
         this.markMissed(brokerName, error.message)
     }

@@ -17,12 +17,12 @@ import { objectsOf } from '../cluster-file/acl-file.ts'
 interface WeakDenial {
   readonly finding: string
   readonly todo: string
-  /** The resources of the policies that weaken the Deny. */
+  /** The resources of the Allow policies that make the Deny partly ineffective. */
   readonly resources: readonly string[]
 }
 
 /**
- * Finds weak Deny policies on a server. Empty if the policies cannot be read, as the result is only advice.
+ * Finds a server's Deny policies that block less than expected. Empty if the policies cannot be read.
  * @param subject default: all users
  */
 export async function weakDenials(
@@ -35,7 +35,7 @@ export async function weakDenials(
     const { body } = await cluster.broker(address, code, { subject })
     return objectsOf(body, 'rights')
       .map(({ whole }) => decodeAcl(whole, ''))
-      .flatMap((acl) => [...overriddenDenials(acl), ...readableByKey(acl)])
+      .flatMap((acl) => [...overriddenDenials(acl), ...denialsBypassedByGet(acl)])
   } catch (error) {
     if (error instanceof MqError) return []
     throw error
@@ -50,7 +50,7 @@ function overriddenDenials({ policies, subject }: Acl): WeakDenial[] {
   }))
 }
 
-function readableByKey({ policies, subject }: Acl): WeakDenial[] {
+function denialsBypassedByGet({ policies, subject }: Acl): WeakDenial[] {
   const all = [...policies].flatMap(([type, entries]) => entries.map((entry) => ({ type, entry })))
   const getters = all.filter(
     ({ entry }) =>

@@ -1,7 +1,7 @@
 import { userOptions } from '../users/user-servers.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
-/** Options that choose the servers of a change. */
-export const serverOptions = { ...choice, ...userOptions }
+/** The options that select the servers on which users or permissions are changed. */
+export const serverOptions = { ...brokerOptions, ...userOptions }
 
 export const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const

@@ -10,7 +10,7 @@ import { changeUsers } from '../users/change-users.ts'
 import { type CopiedEntry, withSecret } from '../users/user-secret.ts'
 import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
-const usersOf = text('names', 'only these users, joined by commas')
+const userNamesOption = text('names', 'only these users, joined by commas')
 const copyOptions = {
   from: required('broker', 'broker to copy from, by name or host:port'),
   to: required('broker', 'broker to copy to, by name or host:port'),
@@ -19,13 +19,13 @@ const copyOptions = {
 const copyUsers = verb('acl', 'copy-users', {
   about: 'copy users with their secret keys from one broker to another',
   empty: 'No users match. Nothing was copied.',
-  options: { ...copyOptions, users: usersOf },
+  options: { ...copyOptions, users: userNamesOption },
   positional: ['from', 'to'],
   mqadmin: {
     name: 'copyUser',
     flags: { 'f,fromBroker': 'from', 't,toBroker': 'to', 'u,usernames': 'users' },
   },
-  run: (context, { users: names, ...way }) => copy(context, { ...way, names }, userCopy),
+  run: (context, { users: names, ...way }) => copyEntries(context, { ...way, names }, USER_COPY_CODES),
 })
 
 const copyRights = verb('acl', 'copy-rights', {
@@ -40,7 +40,7 @@ const copyRights = verb('acl', 'copy-rights', {
     name: 'copyAcl',
     flags: { 'f,fromBroker': 'from', 't,toBroker': 'to', 's,subjects': 'subjects' },
   },
-  run: (context, { subjects: names, ...way }) => copy(context, { ...way, names }, rightsCopy),
+  run: (context, { subjects: names, ...way }) => copyEntries(context, { ...way, names }, RIGHTS_COPY_CODES),
 })
 
 const copyAccounts = verb('acl', 'copy-accounts', {
@@ -76,7 +76,7 @@ interface CopyCodes {
   readonly complete: (cluster: Cluster, address: string, listed: JsonFields) => Promise<CopiedEntry>
 }
 
-const userCopy: CopyCodes = {
+const USER_COPY_CODES: CopyCodes = {
   what: 'users',
   key: 'username',
   list: RequestCode.AUTH_LIST_USER,
@@ -86,7 +86,7 @@ const userCopy: CopyCodes = {
   complete: withSecret,
 }
 
-const rightsCopy: CopyCodes = {
+const RIGHTS_COPY_CODES: CopyCodes = {
   what: 'subjects',
   key: 'subject',
   list: RequestCode.AUTH_LIST_ACL,
@@ -96,7 +96,7 @@ const rightsCopy: CopyCodes = {
   complete: async (_cluster, _address, fields) => ({ fields, lacksSecret: false }),
 }
 
-async function copy(
+async function copyEntries(
   context: VerbContext,
   { from, to, names }: { from: string; to: string; names: string | undefined },
   codes: CopyCodes,
@@ -110,7 +110,7 @@ async function copy(
   const entries = objectsOf((await cluster.broker(source, list)).body, what).filter((listed) => {
     const name = listed.text(key, '')
     if (wanted && !wanted.includes(name)) return false
-    // A hash-only user's permissions are copied only if it is named: the target may have a user with this name.
+    // Skip the permissions of a user who is not copied, unless requested: the target may have a user of that name.
     const isOmitted =
       key === 'username' ? hashed.has(name) : !wanted && hashed.has(name.replace(/^User:/, ''))
     if (isOmitted) warn(`${name} is left out: it has only password hashes, which stay on ${from}`)

@@ -14,12 +14,12 @@ import { weakDenials } from '../users/weak-denials.ts'
 import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, serverOptions } from './acl-common.ts'
 import { type AclGrantInput, keptDefaultWarnings, replacementWarnings } from './replaced-policies.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
-const subject = required('subject', 'user, as User:name')
+const subjectOption = required('subject', 'user, as User:name')
 
 const rightsOptions = {
-  subject,
+  subject: subjectOption,
   resources: required('resources', 'resources such as Topic:orders,Group:billing,Topic:* joined by commas'),
   actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
   decision: oneOf(
@@ -78,7 +78,7 @@ async function putRights(context: VerbContext, input: AclGrantInput, code: numbe
     return true
   }
   const username = subject.replace(/^User:/i, '')
-  // Warn even if a server was missed, because a second run would not find the former policies.
+  // Warn of replaced policies even if the change fails on a server, as a second run could no longer list them.
   const { brokers, names } = await changeUsers(context, input, { username, applyTo: make }).finally(() => {
     const replaced = isChange
       ? []
@@ -134,7 +134,11 @@ const change = rightsVerb('change', 'change the permissions of a user for these 
 
 const revoke = deletion('acl', 'revoke', {
   about: "remove a user's permissions for one resource, or all of them",
-  options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...serverOptions },
+  options: {
+    subject: subjectOption,
+    resource: text('resource', 'such as Topic:orders (default: all)'),
+    ...serverOptions,
+  },
   positional: ['subject'],
   destroys: (input) => input.subject,
   isMissing: ({ message }) => USER_MISSING_ERROR.test(message),
@@ -156,7 +160,7 @@ const revoke = deletion('acl', 'revoke', {
         const held = await currentRights(cluster, server, subject)
         const remove = (policyType?: string) =>
           cluster.broker(server.address, RequestCode.AUTH_DELETE_ACL, { subject, resource, policyType })
-        // An Allow in the Default policy would keep the access, so revoke it too. A Default Deny stays.
+        // Also revoke an Allow in the user's Default policy, which would keep the access open. Keep a Deny there.
         const isAllowed =
           resource !== undefined &&
           held.some((right) => right.decision === 'Allow' && isForResource(right, resource, 'Default'))
@@ -180,7 +184,7 @@ const list = verb('acl', 'list', {
     subject: text('subject', 'only this user, as User:name'),
     subjectFilter: text('text', 'only users whose name contains this'),
     resourceFilter: text('text', 'only resources whose name contains this'),
-    ...choice,
+    ...brokerOptions,
   },
   mqadmin: [
     {
@@ -225,7 +229,7 @@ function aclOf(input: AclGrantInput): FastJsonObject {
 }
 
 /**
- * Whether a policy row is about a resource. Like brokers, ignores the type's case and matches Kafka names to aliases.
+ * Whether a policy row is about a resource. As on brokers, a Kafka name matches its alias, and type case is ignored.
  */
 function isForResource({ policy, resource }: Row, wanted: string | undefined, type = 'Custom'): boolean {
   if (wanted === undefined) return true

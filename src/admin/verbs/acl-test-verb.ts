@@ -1,11 +1,11 @@
 import { parseResourcePattern, storedPatternText } from '../../auth/resource.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import { askAll, type Server } from '../cluster/ask-all.ts'
+import { mergeListsOfServers, type Server } from '../cluster/ask-all.ts'
 import { oneOf, required, text } from '../option.ts'
 import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import { table, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as const
 
@@ -17,7 +17,7 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
     resource: required('resource', 'a single resource: Topic:name, Group:name or Cluster:name'),
     action: { ...oneOf('Pub', actions, 'what the user does'), isRequired: true, fallback: undefined },
     sourceIp: text('ip', 'address from which the user connects (default: yours)'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['user', 'resource', 'action'],
   api: { changes: false, rows: 'PermissionTest' },
@@ -38,7 +38,7 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
     const leaveOut = (name: string, { message }: Error): void =>
       context.warn(`${name} is left out: ${message}`)
     const namesrvs = chosen.broker === undefined ? await namesrvsWithUsers(cluster, leaveOut) : []
-    const found = await askAll(context, brokers, ask, namesrvs)
+    const found = await mergeListsOfServers(context, brokers, ask, namesrvs)
     const rows = found.map(({ item, server }) => ({
       broker: server.brokerName,
       isAllowed: item.flag('isAllowed'),

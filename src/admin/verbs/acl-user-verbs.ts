@@ -14,20 +14,20 @@ import { nothingRemoved } from '../users/repeated-change.ts'
 import type { UserServerChoice } from '../users/user-servers.ts'
 import { done, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, serverOptions } from './acl-common.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const userTypes = ['Normal', 'Super'] as const
-const statuses = ['enable', 'disable'] as const
+const userStatuses = ['enable', 'disable'] as const
 
-const username = required('name', 'name of the user, which is its access key')
-const passwordFile = text('file', 'read the secret key from this file, or with - from standard input')
+const usernameOption = required('name', 'name of the user, which is its access key')
+const passwordFileOption = text('file', 'read the secret key from this file, or with - from standard input')
 
 const createUser = verb('acl', 'create-user', {
   about: 'create a user (ACL 2.0)',
   options: {
-    username,
+    username: usernameOption,
     password: text('password', 'secret key of the user. Without it, a terminal asks for it'),
-    passwordFile,
+    passwordFile: passwordFileOption,
     type: oneOf('Normal', userTypes, 'a Super user may do everything'),
     ...serverOptions,
   },
@@ -49,18 +49,18 @@ const createUser = verb('acl', 'create-user', {
     if (password === undefined)
       throw new ClientError('invalidParameter', 'Missing password: give --password-file or --password.')
     const user = { password, userType: input.type, username: input.username }
-    return putOnAll(context, input, RequestCode.AUTH_CREATE_USER, fastJsonBytes(user))
+    return putUserOnAllServers(context, input, RequestCode.AUTH_CREATE_USER, fastJsonBytes(user))
   },
 })
 
 const updateUser = verb('acl', 'update-user', {
   about: 'change a user; options you omit keep their value',
   options: {
-    username,
+    username: usernameOption,
     password: text('password', 'secret key of the user'),
-    passwordFile,
+    passwordFile: passwordFileOption,
     type: optionalOneOf(userTypes, 'a Super user may do everything'),
-    status: optionalOneOf(statuses, 'requests of a disabled user are refused'),
+    status: optionalOneOf(userStatuses, 'requests of a disabled user are refused'),
     ...serverOptions,
   },
   positional: ['username'],
@@ -92,7 +92,12 @@ const updateUser = verb('acl', 'update-user', {
       ...(input.type !== undefined && { userType: input.type }),
       ...(input.status !== undefined && { userStatus: input.status }),
     }
-    const output = await putOnAll(context, input, RequestCode.AUTH_UPDATE_USER, fastJsonBytes(user))
+    const output = await putUserOnAllServers(
+      context,
+      input,
+      RequestCode.AUTH_UPDATE_USER,
+      fastJsonBytes(user),
+    )
     if (input.type === 'Normal' || input.status === 'disable') warnIfOwnUser(context, input.username)
     return output
   },
@@ -100,7 +105,7 @@ const updateUser = verb('acl', 'update-user', {
 
 const deleteUser = deletion('acl', 'delete-user', {
   about: 'delete a user and its permissions',
-  options: { username, ...serverOptions },
+  options: { username: usernameOption, ...serverOptions },
   positional: ['username'],
   destroys: (input) => input.username,
   effect: (input) => `This deletes user ${input.username} and its permissions.`,
@@ -137,7 +142,7 @@ const users = verb('acl', 'users', {
   options: {
     filter: text('text', 'only users whose name contains this'),
     username: text('name', 'only this user'),
-    ...choice,
+    ...brokerOptions,
   },
   mqadmin: [
     { name: 'listUser', flags: { ...brokerFlags, 'f,filter': 'filter' } },
@@ -179,7 +184,7 @@ const users = verb('acl', 'users', {
   },
 })
 
-async function putOnAll(
+async function putUserOnAllServers(
   context: VerbContext,
   input: UserServerChoice & { readonly username: string },
   code: number,

@@ -5,12 +5,12 @@ import { aclTestVerb } from './acl-test-verb.ts'
 import { aclUserVerbs } from './acl-user-verbs.ts'
 
 /** The hint for ACL commands, because RocketMQ without ACL 2.0 returns an unclear error. */
-const needs =
+const requirementHint =
   'Users and permissions require ACL 2.0: set authenticationEnabled and authorizationEnabled on the broker. RocketMQ also requires its two metadata providers.'
 
 export const aclVerbs: readonly Verb[] = [
   ...[...aclUserVerbs, ...aclRightsVerbs, ...aclCopyVerbs].map(
-    (each): Verb => ({ ...each, needs, needsCodes: ['notSupported', 'refused'] }),
+    (each): Verb => ({ ...each, needs: requirementHint, needsCodes: ['notSupported', 'refused'] }),
   ),
   aclTestVerb,
 ]

@@ -1,24 +1,24 @@
 import { type AlertList, decodeAlertList } from '../../protocol/body/alerts.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { askAll, listOfAll } from '../cluster/ask-all.ts'
+import { listOfAll, mergeListsOfServers } from '../cluster/ask-all.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { flag, integer } from '../option.ts'
 import { countText, timeCells } from '../output/rows.ts'
 import { withShortTimeouts } from '../reports/short-timeouts.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokersOf } from './history-verbs.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
-const needs = 'Only TernMQ brokers have alerts.'
+const requirementHint = 'Only TernMQ brokers have alerts.'
 
-const alerts = verb('broker', 'alerts', {
+const alertsVerb = verb('broker', 'alerts', {
   about: 'show the open alerts of brokers, the oldest first',
   empty: 'No alert is open.',
-  needs,
+  needs: requirementHint,
   options: {
     max: integer(1000, { min: 1, max: 10_000 }, 'maximum number of alerts per broker'),
     past: flag('also those that have ended in the last 7 days'),
-    ...choice,
+    ...brokerOptions,
   },
   api: { changes: false, rows: 'Alert' },
   async run(given, { max, past, ...chosen }) {
@@ -30,7 +30,7 @@ const alerts = verb('broker', 'alerts', {
       if (list.count > max) context.warn(`${name} has ${list.count} open alerts. Use --max`)
       return list.alerts.map((alert) => ({ ...alert, ...server, hasWebhook: list.hasWebhook }))
     })
-    // Deduplicate: replicas hold copies of their leader's alerts, and see them end later.
+    // Deduplicate the alerts, because replicas report copies of their leader's alerts, and learn later that they end.
     const byKey = new Map(
       items
         .sort((one, other) => (other.endedMs ?? 0) - (one.endedMs ?? 0))
@@ -59,14 +59,14 @@ const alerts = verb('broker', 'alerts', {
   },
 })
 
-const testAlert = verb('broker', 'test-alert', {
+const testAlertVerb = verb('broker', 'test-alert', {
   about: 'let brokers send a test alert to their webhook',
-  needs,
-  options: choice,
+  needs: requirementHint,
+  options: brokerOptions,
   async run(context, chosen) {
     const { cluster } = context
     const brokers = await brokersOf(withShortTimeouts(context), chosen)
-    const found = await askAll(context, brokers, async ({ address }) => [
+    const found = await mergeListsOfServers(context, brokers, async ({ address }) => [
       await sendTestAlert(cluster, address),
     ])
     const rows = found.map(({ item: problem, server: { address, brokerName } }) => ({
@@ -79,7 +79,7 @@ const testAlert = verb('broker', 'test-alert', {
   },
 })
 
-export const alertVerbs: readonly Verb[] = [alerts, testAlert]
+export const alertVerbs: readonly Verb[] = [alertsVerb, testAlertVerb]
 
 async function alertsAt(
   cluster: Cluster,

@@ -2,7 +2,7 @@ import { LossAudit, type NumberRange, type SequenceReport } from '../../client/i
 import type { Cluster } from '../cluster/cluster.ts'
 import {
   findBlockedQueues,
-  isReached,
+  hasReachedTransaction,
   MESSAGES_OMITTED_TEXT,
   warnOfBlockedQueues,
 } from '../groups/blocked-queues.ts'
@@ -11,10 +11,10 @@ import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
-/** Messages per request. */
+/** How many messages the audit pulls per request. */
 const COUNT_MAX = 32
 
-const audit = verb('', 'audit', {
+const auditVerb = verb('', 'audit', {
   about: 'check numbered messages for loss',
   empty: ({ topic }) => `Topic ${topic} has no numbered messages.`,
   options: {
@@ -33,7 +33,7 @@ const audit = verb('', 'audit', {
     }
     warnOfBlockedQueues(
       { warn },
-      (await findBlockedQueues({ cluster, warn }, readers)).filter(isReached),
+      (await findBlockedQueues({ cluster, warn }, readers)).filter(hasReachedTransaction),
       MESSAGES_OMITTED_TEXT,
     )
     const columns = ['broker', 'queue', 'producer', 'last', 'stored', 'lost', 'missing', 'duplicated']
@@ -51,7 +51,7 @@ const audit = verb('', 'audit', {
   },
 })
 
-export const auditVerbs: readonly Verb[] = [audit]
+export const auditVerbs: readonly Verb[] = [auditVerb]
 
 /** Reads a queue up to its end at the start of the audit. */
 async function auditQueue(

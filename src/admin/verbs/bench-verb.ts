@@ -2,13 +2,13 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import type { Consumer, Producer, ReceivedMessage } from '../../client/index.ts'
 import { flag, flagOf, type InputOf, integer, text } from '../option.ts'
 import { CapacityRun } from '../reports/capacity/capacity.ts'
-import { capacityOptions, questionOf } from '../reports/capacity/capacity-options.ts'
+import { capacityOptions, capacityQueryOf } from '../reports/capacity/capacity-options.ts'
 import { capacityReport } from '../reports/capacity/capacity-report.ts'
 import { Latencies } from '../reports/capacity/latencies.ts'
 import { type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { deleteGroup } from './group-verbs.ts'
 
-/** Interval at which due messages are sent. */
+/** How often the benchmark sends the messages whose scheduled time has come. */
 const TICK_MS = 1
 
 /** Longest wait for the last responses and deliveries. */
@@ -17,7 +17,7 @@ const LATE_MS_MAX = 30_000
 /** The message property that holds the run id and the scheduled send time, in microseconds of this process's clock. */
 const DUE_TIME_PROPERTY = 'BENCH_DUE_US'
 
-/** The highest rate that one benchmark process could send. A capacity plan may specify more. */
+/** The highest send rate that a benchmark accepts. A capacity plan, which only calculates, may specify more. */
 const RATE_MAX = 1_000_000
 
 const options = {
@@ -48,7 +48,8 @@ const bench = verb('', 'bench', {
   about: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
   options,
   positional: ['topic'],
-  worksOffline: (input) => input.capacity || input.topic === undefined || strayOption(input) !== undefined,
+  worksOffline: (input) =>
+    input.capacity || input.topic === undefined || capacityOnlyOption(input) !== undefined,
   run: (context, input) =>
     input.capacity ? measureCapacity(context, input) : measureLatencies(context, input),
 })
@@ -56,13 +57,13 @@ const bench = verb('', 'bench', {
 export const benchVerbs: readonly Verb[] = [bench]
 
 /** Returns the first given option that is only valid with `--capacity`. */
-function strayOption(input: Input): string | undefined {
+function capacityOnlyOption(input: Input): string | undefined {
   return Object.keys(capacityOptions).find((name) => input[name as keyof Input] !== undefined)
 }
 
 async function measureLatencies(context: VerbContext, input: Input): Promise<Output> {
   const { rate, topic } = input
-  const stray = strayOption(input)
+  const stray = capacityOnlyOption(input)
   if (stray) throw new MqError('invalidParameter', `--${flagOf(stray)} requires --capacity.`)
   if (topic === undefined)
     throw new MqError(
@@ -74,7 +75,7 @@ async function measureLatencies(context: VerbContext, input: Input): Promise<Out
   const run = new BenchRun(context, { ...input, topic })
   const rows = await run.execute()
   const columns = ['what', 'messages', 'rate', 'p50 ms', 'p90 ms', 'p99 ms', 'p99.9 ms', 'max ms']
-  return { ...table(rows, columns, run.note), failure: run.failure }
+  return { ...table(rows, columns, run.summaryNotes), failure: run.failure }
 }
 
 async function measureCapacity(context: VerbContext, input: Input): Promise<Output> {
@@ -87,7 +88,7 @@ async function measureCapacity(context: VerbContext, input: Input): Promise<Outp
     refuse('With --capacity, use --groups instead of --consumers.')
   if (input.inFlight !== options.inFlight.fallback)
     refuse('With --capacity, use --producers instead of --in-flight.')
-  const question = questionOf(input)
+  const question = capacityQueryOf(input)
   const machine = (await context.machine?.()) ?? refuse('--capacity works only on the command line.')
   return capacityReport(await new CapacityRun(context, machine, question).run())
 }
@@ -109,14 +110,14 @@ class BenchRun {
   readonly #producer: Producer
   readonly #group: string
   readonly #body: Buffer
-  readonly #sends = new Latencies()
-  readonly #deliveries = new Latencies()
-  readonly #running: Promise<void>[] = []
-  #countFromUs = 0
+  readonly #sendLatencies = new Latencies()
+  readonly #deliveryLatencies = new Latencies()
+  readonly #runningConsumers: Promise<void>[] = []
+  #warmUpEndUs = 0
   #inFlightCount = 0
-  #failed = 0
+  #failedSendCount = 0
   #firstFailure: string | undefined
-  #groupFailure: string | undefined
+  #groupDeleteError: string | undefined
   #notes: readonly string[] = []
 
   constructor(context: VerbContext, options: BenchOptions) {
@@ -128,34 +129,36 @@ class BenchRun {
     this.#producer = context.cluster.client.producer({ group: 'ternmq-bench', inFlightMax: options.inFlight })
   }
 
-  get note(): string[] {
-    const sends = this.#failed === 0 ? 'All sends were acknowledged.' : `${this.#failed} sends failed.`
+  get summaryNotes(): string[] {
+    const sends =
+      this.#failedSendCount === 0 ? 'All sends were acknowledged.' : `${this.#failedSendCount} sends failed.`
     return [`${sends} The messages stay in ${this.#options.topic}.`, ...this.#notes]
   }
 
   /** The error text if sends failed, or if the run's consumer group could not be deleted. */
   get failure(): string | undefined {
-    return this.#failed > 0
-      ? `${this.#failed} sends failed, the first with: ${this.#firstFailure}`
-      : this.#groupFailure
+    return this.#failedSendCount > 0
+      ? `${this.#failedSendCount} sends failed, the first with: ${this.#firstFailure}`
+      : this.#groupDeleteError
   }
 
   async execute(): Promise<Row[]> {
     const { seconds, warmSeconds } = this.#options
-    const consumers = await this.#consumers()
-    // Round to an integer, because the message property stores one.
+    const consumers = await this.#startConsumers()
+    // Round the start time to whole microseconds, because it is sent in a message property as an integer.
     const beganUs = Math.floor(this.#nowUs())
-    this.#countFromUs = beganUs + warmSeconds * 1e6
+    this.#warmUpEndUs = beganUs + warmSeconds * 1e6
     await this.#send(beganUs, (warmSeconds + seconds) * 1e6)
-    const isOver = (): boolean => this.#inFlightCount === 0 && (consumers.length === 0 || this.#isDelivered)
+    const isOver = (): boolean =>
+      this.#inFlightCount === 0 && (consumers.length === 0 || this.#isAllDelivered)
     const deadlineUs = this.#nowUs() + LATE_MS_MAX * 1000
     while (!isOver() && this.#nowUs() < deadlineUs && !this.#context.signal.aborted)
       await pause(this.#context, 10)
     for (const consumer of consumers) await consumer.close()
-    await Promise.all(this.#running)
+    await Promise.all(this.#runningConsumers)
     if (consumers.length > 0) await this.#deleteGroup()
-    const rows = [this.#row('send', this.#sends)]
-    return consumers.length > 0 ? [...rows, this.#row('send to consumer', this.#deliveries)] : rows
+    const rows = [this.#row('send', this.#sendLatencies)]
+    return consumers.length > 0 ? [...rows, this.#row('send to consumer', this.#deliveryLatencies)] : rows
   }
 
   /** Deletes the run's consumer group. A failure is only recorded, so that the results are still printed. */
@@ -164,12 +167,12 @@ class BenchRun {
     try {
       this.#notes = await deleteGroup(cluster, this.#group, await cluster.masters())
     } catch (error) {
-      this.#groupFailure = `group ${this.#group} of this run was not deleted: ${messageOf(error)}`
+      this.#groupDeleteError = `group ${this.#group} of this run was not deleted: ${messageOf(error)}`
     }
   }
 
-  get #isDelivered(): boolean {
-    return this.#deliveries.count >= this.#sends.count
+  get #isAllDelivered(): boolean {
+    return this.#deliveryLatencies.count >= this.#sendLatencies.count
   }
 
   async #send(beganUs: number, lastsUs: number): Promise<void> {
@@ -192,17 +195,17 @@ class BenchRun {
     this.#producer.send({ topic: this.#options.topic, body: this.#body, properties }).then(
       () => {
         this.#inFlightCount--
-        this.#recordLatency(this.#sends, dueUs)
+        this.#recordLatency(this.#sendLatencies, dueUs)
       },
       (error) => {
         this.#inFlightCount--
-        this.#failed++
+        this.#failedSendCount++
         this.#firstFailure ??= messageOf(error)
       },
     )
   }
 
-  async #consumers(): Promise<Consumer[]> {
+  async #startConsumers(): Promise<Consumer[]> {
     const { topic, consumers } = this.#options
     const { client } = this.#context.cluster
     const group = this.#group
@@ -212,11 +215,11 @@ class BenchRun {
     for (let i = 0; i < consumers; i++) {
       const consumer = client.consumer({ group, topic, concurrency: 64, from })
       const running = consumer.run((message: ReceivedMessage) => {
-        // A new group may get messages of earlier runs (docs/protocol/requests.md#offsets-and-messages).
+        // Check the run id, because a new consumer group may also get the messages of earlier benchmark runs.
         const [run, dueUs] = message.properties.get(DUE_TIME_PROPERTY)?.split(' ') ?? []
-        if (run === this.#group) this.#recordLatency(this.#deliveries, Number(dueUs))
+        if (run === this.#group) this.#recordLatency(this.#deliveryLatencies, Number(dueUs))
       })
-      this.#running.push(running)
+      this.#runningConsumers.push(running)
       made.push(consumer)
     }
     // Wait for the first rebalance, which would otherwise delay the first messages.
@@ -225,7 +228,7 @@ class BenchRun {
   }
 
   #recordLatency(latencies: Latencies, dueUs: number): void {
-    if (dueUs >= this.#countFromUs) latencies.add(this.#nowUs() - dueUs)
+    if (dueUs >= this.#warmUpEndUs) latencies.add(this.#nowUs() - dueUs)
   }
 
   #nowUs(): number {

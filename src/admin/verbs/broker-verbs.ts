@@ -18,13 +18,13 @@ import { countText, namesOf, timeCells } from '../output/rows.ts'
 import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
 import { JoinedServers, oncePerCatalogue } from '../users/joined-servers.ts'
 import { done, JsonOnly, type Row, shownNames, table, type Value, type Verb, verb } from '../verb.ts'
-import { choice, groupsOf, systemTopics } from './selection.ts'
+import { brokerOptions, groupsOf, systemTopics } from './selection.ts'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 
-const list = verb('broker', 'list', {
+const listVerb = verb('broker', 'list', {
   about: 'list all brokers with their current rates',
-  options: { cluster: choice.cluster, more: flag('show the counts of yesterday and today instead') },
+  options: { cluster: brokerOptions.cluster, more: flag('show the counts of yesterday and today instead') },
   mqadmin: {
     name: 'clusterList',
     flags: { 'c,clusterName': 'cluster', 'm,moreStats': 'more', 'i,interval': '' },
@@ -53,9 +53,9 @@ const list = verb('broker', 'list', {
   },
 })
 
-const status = verb('broker', 'status', {
+const statusVerb = verb('broker', 'status', {
   about: 'show the runtime information of brokers',
-  options: choice,
+  options: brokerOptions,
   mqadmin: { name: 'brokerStatus', flags: brokerFlags },
   api: { changes: false, rows: 'BrokerFigure' },
   async run(context, input) {
@@ -72,10 +72,10 @@ const status = verb('broker', 'status', {
   },
 })
 
-const config = verb('broker', 'config', {
+const configVerb = verb('broker', 'config', {
   about: 'show the settings of brokers',
   empty: ({ name }) => `No broker has the setting ${name}.`,
-  options: { ...choice, name: text('name', 'only this setting') },
+  options: { ...brokerOptions, name: text('name', 'only this setting') },
   mqadmin: { name: 'getBrokerConfig', flags: brokerFlags },
   api: { changes: false, rows: 'BrokerSetting' },
   mcp: { about: 'The settings of brokers. Give name for one setting.', paging: 'skip' },
@@ -100,12 +100,12 @@ const config = verb('broker', 'config', {
   },
 })
 
-const set = verb('broker', 'set', {
+const setVerb = verb('broker', 'set', {
   about: 'change a setting of running brokers',
   options: {
     name: required('name', 'name of the setting'),
     value: required('value', 'new value'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['name', 'value'],
   mqadmin: {
@@ -127,11 +127,11 @@ const set = verb('broker', 'set', {
   },
 })
 
-const lag = verb('broker', 'lag', {
+const lagVerb = verb('broker', 'lag', {
   about: 'show the lag of all groups of a broker',
   empty: 'No group has committed offsets with this lag.',
   options: {
-    ...choice,
+    ...brokerOptions,
     min: integer(0, { min: 0, max: Number.MAX_SAFE_INTEGER }, 'only queues with at least this lag'),
     orderly: flag('only groups that consume in order'),
   },
@@ -156,7 +156,7 @@ const lag = verb('broker', 'lag', {
   },
 })
 
-const stats = verb('broker', 'stats', {
+const statsVerb = verb('broker', 'stats', {
   about: 'show rates and counts of all topics and the groups that consume them',
   empty: 'No topics match.',
   options: {
@@ -173,7 +173,7 @@ const stats = verb('broker', 'stats', {
   },
 })
 
-const earliest = verb('broker', 'earliest', {
+const earliestVerb = verb('broker', 'earliest', {
   about: 'show when the oldest message of each queue was stored, and the offset for a time',
   empty: ({ topic }) => `Topic ${topic} has no queues.`,
   options: {
@@ -215,7 +215,7 @@ function cleanupVerb(
 ): Verb {
   return verb('broker', name, {
     about: parts.about,
-    options: choice,
+    options: brokerOptions,
     mqadmin: { name: parts.mqadmin, flags: { 'b,brokerAddr': 'broker', 'c,cluster': 'cluster' } },
     async run({ cluster }, input) {
       const masters = await cluster.masters(input)
@@ -260,7 +260,7 @@ const cleanLog = cleanupVerb('clean-log', RequestCode.DELETE_EXPIRED_COMMITLOG, 
 })
 
 export const brokerVerbs: readonly Verb[] = [
-  ...[list, status, config, set, lag, stats, earliest, cleanQueues, cleanLog],
+  ...[listVerb, statusVerb, configVerb, setVerb, lagVerb, statsVerb, earliestVerb, cleanQueues, cleanLog],
 ]
 
 function brokerIdentityCells({ cluster, brokerName, brokerId, address }: BrokerAddress): Row {
@@ -325,7 +325,7 @@ async function topicNames(cluster: Cluster, topic: string | undefined, system: b
   return [...names]
 }
 
-/** Messages that a topic receives, and that a group fetches from it. */
+/** An output row with the traffic into a topic, and out of it to one consumer group. */
 interface TrafficRow extends Row {
   readonly inTps: number
   readonly outTps: number | undefined

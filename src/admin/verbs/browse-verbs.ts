@@ -2,7 +2,7 @@ import { Failover } from '../cluster/failover.ts'
 import { UnresponsiveBrokers } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
-import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
+import { exportedRow, listRowFormatter, messageTable, shortRow } from '../messages/message-text.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
 import { type ScanOptions, TopicScan } from '../messages/topic-scan.ts'
 import { flag, type InputOf, integer, oneOf, optionalInteger, required, text } from '../option.ts'
@@ -14,7 +14,7 @@ import { done, JsonOnly, type Row, type Verb, Verbatim, type VerbContext, verb }
 const PAGE_SCAN_MAX = 20_000
 const PAGE_MS_MAX = 2000
 
-/** Messages between two reports of progress. */
+/** How many messages are scanned between two progress updates. */
 const PROGRESS_COUNT = 256
 
 const selectionOptions = {
@@ -80,7 +80,7 @@ const print = verb('message', 'print', {
     const isWanted = filterOf(context.dialects, input)
     const scan = await TopicScan.open(context, scanOrderOf(context, input, 'queues'))
     const rows: Row[] = []
-    const rowOf = listedRows(context)
+    const rowOf = listRowFormatter(context)
     const decoded = new DecodedRows(context)
     while (rows.length < input.max) {
       const found = await scan.next()
@@ -171,7 +171,7 @@ const exportAll = verb('message', 'export', {
   },
 })
 
-/** Verbs that read through a topic. */
+/** The commands that print, browse and export the messages of a topic. */
 export const browseVerbs: readonly Verb[] = [print, browse, exportAll]
 
 function scanOrderOf(

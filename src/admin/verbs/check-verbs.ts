@@ -28,24 +28,24 @@ import {
   replicationGroups,
 } from '../topology/replication/replication-groups.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const AMOUNT_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
 const PERCENT_RANGE = { min: 0, max: 100 }
 
-/** The warning and critical thresholds of a check. Each state begins at its threshold. */
+/** The values at which a monitoring check becomes WARNING and CRITICAL. */
 interface Thresholds {
   readonly warn: number
   readonly critical: number
 }
 
-const lag = verb('check', 'lag', {
+const lagVerb = verb('check', 'lag', {
   about: 'check the lag of a group, and that it has clients',
   options: {
     group: required('group', 'name of the group'),
     warn: integer(1000, AMOUNT_RANGE, 'lag for WARNING, in messages'),
     critical: integer(10_000, AMOUNT_RANGE, 'lag for CRITICAL, in messages'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['group'],
   async run({ clock, cluster, notify }, input) {
@@ -73,13 +73,13 @@ const lag = verb('check', 'lag', {
   },
 })
 
-const dlq = verb('check', 'dlq', {
+const dlqVerb = verb('check', 'dlq', {
   about: 'check the number of dead letters of a group',
   options: {
     group: required('group', 'name of the group'),
     warn: integer(1, AMOUNT_RANGE, 'dead letters for WARNING'),
     critical: integer(100, AMOUNT_RANGE, 'dead letters for CRITICAL'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['group'],
   async run({ cluster }, input) {
@@ -91,14 +91,14 @@ const dlq = verb('check', 'dlq', {
   },
 })
 
-const brokers = verb('check', 'brokers', {
+const brokersVerb = verb('check', 'brokers', {
   about:
     'check that all brokers respond, accept messages, copy their masters or leaders, and have free disk space',
   options: {
     warn: integer(DISK_PERCENT.warn, PERCENT_RANGE, 'disk usage for WARNING, in %'),
     critical: integer(DISK_PERCENT.critical, PERCENT_RANGE, 'disk usage for CRITICAL, in %'),
     expect: expectOption('CRITICAL'),
-    ...choice,
+    ...brokerOptions,
   },
   async run(context, input) {
     const { clock, cluster } = context
@@ -175,14 +175,14 @@ function replicationProblems(groups: readonly ReplicationGroup[]): string[] {
   })
 }
 
-export const checkVerbs: readonly Verb[] = [lag, dlq, brokers]
+export const checkVerbs: readonly Verb[] = [lagVerb, dlqVerb, brokersVerb]
 
 function stateOf(value: number, { warn, critical }: Thresholds): CheckState {
   if (value >= critical) return 'CRITICAL'
   return value >= warn ? 'WARNING' : 'OK'
 }
 
-/** Maps a problem to a check state. A single-broker keeper is OK, as two machines are too few for a Raft group. */
+/** Maps a problem to a check state. An unreplicated catalogue is OK, as two machines cannot form a Raft group. */
 function stateOfProblem({ kind, severity }: Problem): CheckState {
   if (kind === 'singleKeeper') return 'OK'
   return severity === 'critical' ? 'CRITICAL' : 'WARNING'

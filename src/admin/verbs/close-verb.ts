@@ -6,7 +6,7 @@ import { clientRows } from '../reports/client-list.ts'
 import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { done, type Verb, type VerbContext, verb } from '../verb.ts'
 
-const close = verb('client', 'close', {
+const closeVerb = verb('client', 'close', {
   about: 'close the connection of a client of any protocol',
   options: {
     address: required('address', 'address of the client, as `client list` shows it'),
@@ -19,7 +19,7 @@ const close = verb('client', 'close', {
   async run(context, { address, preview }) {
     if (preview) return done(await effectOf(context, address))
     const { cluster } = context
-    // Ask all replicas, because the leader also lists a client that is connected to a follower.
+    // Ask all replicas to close the client, as it may be connected to a follower although the leader lists it.
     const { items, failure } = await listOfAll(context, await cluster.selectedBrokers({}), async (broker) => {
       const fields = { clientAddr: address }
       const { extFields } = await cluster.broker(broker.address, RequestCode.TERN_CLOSE_CONNECTION, fields)
@@ -31,7 +31,7 @@ const close = verb('client', 'close', {
   },
 })
 
-export const closeVerbs: readonly Verb[] = [close]
+export const closeVerbs: readonly Verb[] = [closeVerb]
 
 async function effectOf(context: VerbContext, address: string): Promise<string> {
   const rows = (await clientRows(new ReportingCluster(context), {})).filter((row) => row.address === address)

@@ -14,14 +14,14 @@ import { userOptions } from '../users/user-servers.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { ClusterPlan } from './cluster-plan.ts'
 import { describePendingLoss } from './pruned-pending.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const file = required('file', 'YAML file with topics, groups, users and permissions')
 
 const exportVerb = verb('', 'export', {
   about: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
   options: {
-    ...choice,
+    ...brokerOptions,
     file: text(
       'file',
       'write to this file instead of standard output; with --json as JSON, unless it is named .yaml',
@@ -74,7 +74,7 @@ const diff = verb('', 'diff', {
     file,
     prune: flag('also show what --prune would delete'),
     setPasswords: flag('also show which passwords --set-passwords would set'),
-    ...choice,
+    ...brokerOptions,
     withNamesrv: userOptions.withNamesrv,
   },
   positional: ['file'],
@@ -91,7 +91,7 @@ const apply = verb('', 'apply', {
     prune: flag('delete everything that is not in the file'),
     setPasswords: flag('give existing users the passwords of the file'),
     dryRun: flag('only show the changes'),
-    ...choice,
+    ...brokerOptions,
     ...userOptions,
   },
   positional: ['file'],

@@ -38,7 +38,7 @@ export class ClusterPlan {
         'invalidParameter',
         `${input.file} is empty. To delete everything, write topics: {} in it.`,
       )
-    await spelling.load()
+    await spelling.loadDialects()
     const servers = file.hasAcl ? await UserServers.of(context, input) : undefined
     const whole = new ClusterPlan(context, servers)
     const { plans } = whole
@@ -46,7 +46,7 @@ export class ClusterPlan {
     const hashed = await hashedUsersAt(cluster, servers?.masters ?? [])
     for (const broker of servers?.chosenMasters ?? (await cluster.masters(input)))
       try {
-        const isRepresented = servers?.isRepresented(broker)
+        const isRepresented = servers?.isReachedViaCatalogue(broker)
         plans.push(
           await BrokerPlan.of({
             cluster,
@@ -78,8 +78,8 @@ export class ClusterPlan {
       const kept = new Set<string>()
       const accepts = (change: Change, username: string): boolean => {
         const isOwn = change.change === 'delete' && servers.isNamesrv(server) && !atMasters.has(keyOf(change))
-        if (!isOwn && !servers.isForeign(server, username)) return true
-        // Do not warn about the caller and the initial user: the masters keep these users too.
+        if (!isOwn && !servers.isUsedByOtherCluster(server, username)) return true
+        // Do not warn that the calling user and the broker's initial user are kept, because the masters keep them too.
         if (!isOwn || ![this.#context.user, first.keptInitialUser].includes(username)) kept.add(username)
         return false
       }
@@ -100,8 +100,8 @@ export class ClusterPlan {
    * @throws MqError refused if a server could not be compared with the file
    */
   preview(): readonly BrokerPlan[] {
-    if (this.#servers?.hasMissed)
-      throw new MqError('refused', `The file could not be compared with ${this.#servers.missedText}.`)
+    if (this.#servers?.hasMissedServers)
+      throw new MqError('refused', `The file could not be compared with ${this.#servers.missedServersText}.`)
     return this.plans
   }
 
@@ -130,7 +130,7 @@ export class ClusterPlan {
         throw error
       return { notes, failure: error.message }
     }
-    // Change user-only servers last: the steps above need the NameServers, where the caller's secret may change.
+    // Change users on slaves and NameServers last: earlier steps need NameServers that accept the caller's old secret.
     if (applied.length > 0) await applyAll(this.plans.filter(({ isUsersOnly }) => isUsersOnly))
     await this.#servers?.awaitSlaves()
     if (this.plans.every(({ appliedChanges }) => appliedChanges.length === 0))

@@ -12,7 +12,7 @@ import { integer, optionalInteger, text } from '../option.ts'
 import { countText, timeCells } from '../output/rows.ts'
 import { done, type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { statsOf } from './broker-verbs.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const COUNT_RANGE = { min: 1, max: 1_000_000 }
 
@@ -24,7 +24,7 @@ const EXPORTED_SETTINGS = [
 ]
 
 const exportOptions = {
-  cluster: choice.cluster,
+  cluster: brokerOptions.cluster,
   dir: text('folder', 'write a JSON file to this folder, as mqadmin does, instead of printing'),
 }
 const mqadminExportFlags = { 'c,clusterName': 'cluster', 'f,filePath': 'dir' } as const
@@ -57,7 +57,7 @@ const listVerb = verb('cluster', 'list', {
 const probeVerb = verb('cluster', 'probe', {
   about: 'measure the send latency of each broker with test messages',
   options: {
-    cluster: choice.cluster,
+    cluster: brokerOptions.cluster,
     count: integer(100, COUNT_RANGE, 'messages per broker'),
     size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
   },
@@ -162,7 +162,7 @@ const watchVerb = verb('cluster', 'watch', {
     intervalSeconds: integer(60, { min: 1, max: 86_400, unit: 's' }, 'seconds between two reports'),
     min: integer(1, { min: 1, max: Number.MAX_SAFE_INTEGER }, 'smallest lag that is reported, in messages'),
     times: optionalInteger(COUNT_RANGE, 'stop after this many reports'),
-    cluster: choice.cluster,
+    cluster: brokerOptions.cluster,
   },
   mqadmin: { name: 'startMonitoring', flags: {} },
   async run(context, { intervalSeconds, min, times, cluster: name }) {

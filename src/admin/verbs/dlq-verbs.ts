@@ -9,7 +9,7 @@ import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { assertGroupExists } from '../groups/group-progress.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { windowOf } from '../messages/message-filter.ts'
-import { lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
+import { lineOf, listRowFormatter, messageRecord } from '../messages/message-text.ts'
 import {
   checkMasters,
   checkRetryTarget,
@@ -35,7 +35,7 @@ const COUNT_RANGE = { min: 1, max: 1_000_000_000 }
 /** The number of listed dead letters whose redriven copies are looked up concurrently. */
 const CONCURRENT_LOOKUPS = 8
 
-/** A dead letter with a larger body ends its lookup batch, because each lookup returns whole messages. */
+/** A dead letter with a body above this size ends a batch of concurrent lookups, to limit the memory that they use. */
 const BATCHED_BODY_BYTES_MAX = 1024 * 1024
 
 const RATE_RANGE = { min: 1, max: 1_000_000 }
@@ -52,7 +52,7 @@ function deadLetterRow(message: MessageExt, row: Row): Row {
   return { origin: originTopicOf(message) ?? '(unknown)', ...reasonOf(message.properties), ...row }
 }
 
-const list = verb('dlq', 'list', {
+const listVerb = verb('dlq', 'list', {
   about: 'list the dead letters of a group',
   empty: ({ group }) => `Group ${group} has no dead letters that match.`,
   options: {
@@ -69,7 +69,7 @@ const list = verb('dlq', 'list', {
   },
   async run(context, input) {
     const rows: Row[] = []
-    const rowOf = listedRows(context)
+    const rowOf = listRowFormatter(context)
     const decoded = new DecodedRows(context)
     const wasSent = redrivenCheck(context, input.group)
     for await (const part of deadLetterBatches(
@@ -107,7 +107,7 @@ const list = verb('dlq', 'list', {
   },
 })
 
-const send = verb('dlq', 'redrive', {
+const redriveVerb = verb('dlq', 'redrive', {
   about: 'send dead letters again. Those that were already sent are skipped',
   options: {
     ...deadLetterOptions,
@@ -151,7 +151,7 @@ const send = verb('dlq', 'redrive', {
   },
 })
 
-export const dlqVerbs: readonly Verb[] = [list, send]
+export const dlqVerbs: readonly Verb[] = [listVerb, redriveVerb]
 
 /** Yields the selected dead letters in small batches. */
 async function* deadLetterBatches(

@@ -66,7 +66,7 @@ const doctorVerb = verb('', 'doctor', {
       rows.push({ ok, isOk: ok !== 'NO', what, finding, todo })
     }
     if (from === undefined) await checkCluster(context, { expect, isReadOnly: readOnly }, report)
-    else await context.store.examine(from, report, context.notify)
+    else await context.store.previewStart(from, report, context.notify)
     const wrong = rows.filter(({ isOk }) => !isOk).length
     const failure = wrong > 0 ? `${wrong} of ${rows.length} checks failed. See the todo column.` : undefined
     const left = new Set(rows.filter(({ isOk }) => !isOk).slice(FAILURES_SHOWN_MAX))
@@ -126,7 +126,7 @@ async function checkCluster(
     await checkGroups(context, masters, report)
     await checkUsers(context, masters, report)
   } catch (error) {
-    // A permission error only ends the checks. The earlier rows name the broker that denies access.
+    // A permission error ends the checks but not the command: the report already names the broker that denied access.
     if (!isForbidden(error)) throw error
     report('further checks', `a broker has refused them: ${error.message}`, USE_OTHER_USER_ADVICE)
   }

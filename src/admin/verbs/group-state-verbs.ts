@@ -1,6 +1,6 @@
 import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import { type ConsumerConnection, contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import { type ConsumerConnection, mismatchAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { ConsumerRunningInfo } from '../../protocol/body/consumer-running-info.ts'
 import { decodeProducerConnection, decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -22,12 +22,12 @@ import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-ro
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
 import { topicMustExist } from '../topics/missing-topic.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const list = verb('group', 'list', {
   about: 'list all consumer groups with their lag',
   empty: 'No groups exist. Create one with ternmq group create.',
-  options: { ...choice, system: flag('add the system groups of the brokers') },
+  options: { ...brokerOptions, system: flag('add the system groups of the brokers') },
   api: { changes: false, rows: 'GroupLag' },
   run: ({ cluster }, input) => groupOverview(cluster, input, input.system ? () => false : isSystemGroup),
 })
@@ -41,7 +41,7 @@ const progress = verb('group', 'progress', {
   options: {
     group: text('group', 'name of the group'),
     topic: text('topic', 'only this topic'),
-    ...choice,
+    ...brokerOptions,
     clients: flag('add the client that consumes each queue'),
   },
   positional: ['group'],
@@ -77,7 +77,7 @@ const progress = verb('group', 'progress', {
 const clients = verb('group', 'clients', {
   about: 'show the connected clients of a group and its subscriptions',
   empty: ({ group }) => `No consumer of group ${group} is connected.`,
-  options: { group: required('group', 'name of the group'), ...choice },
+  options: { group: required('group', 'name of the group'), ...brokerOptions },
   positional: ['group'],
   mqadmin: { name: 'consumerConnection', flags: { 'g,consumerGroup': 'group', 'b,brokerAddr': 'broker' } },
   api: { changes: false, rows: 'ConsumerConnection' },
@@ -109,7 +109,7 @@ const clients = verb('group', 'clients', {
 function conflictingMembersOutput({ connections, contradictions = [] }: ConsumerConnection): Output {
   const contradiction = contradictions.map(({ kind }) => kind).join(', ')
   const notes = contradictions.map(({ kind, text }) => {
-    const { effect, todo } = contradictionAdvice[kind]
+    const { effect, todo } = mismatchAdvice[kind]
     return `The members contradict each other: ${text}. ${effect}. To correct it, ${todo}.`
   })
   return clientTable(
@@ -129,7 +129,7 @@ const status = verb('group', 'status', {
     group: required('group', 'name of the group'),
     client: text('id', 'only this client'),
     stack: flag('add the stacks of their threads'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['group'],
   mqadmin: {
@@ -145,7 +145,7 @@ const status = verb('group', 'status', {
   async run({ cluster, print, warn }, input) {
     const addresses = await clientAddresses(cluster, input.group, input)
     const ids = input.client === undefined ? [...addresses.keys()] : [input.client]
-    // Ask the first broker about an unknown client id, so that its error explains the problem.
+    // For an unknown client id, ask the first broker anyway, so that the user gets that broker's error.
     const [first] = await cluster.readableBrokers(input)
     const rows: Row[] = []
     const silent: string[] = []
@@ -201,7 +201,7 @@ const producers = verb('group', 'producers', {
   about: 'list connected producers',
   empty: ({ group }) =>
     group === undefined ? 'No producers are connected.' : `No producers of group ${group} are connected.`,
-  options: { group: text('group', 'only this producer group'), ...choice },
+  options: { group: text('group', 'only this producer group'), ...brokerOptions },
   positional: ['group'],
   mqadmin: [
     { name: 'producer', flags: { 'b,broker': 'broker' } },

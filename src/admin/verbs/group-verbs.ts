@@ -35,7 +35,7 @@ import { countText, namesOf } from '../output/rows.ts'
 import { groupLosses } from '../reports/losses.ts'
 import { mastersWithTopic } from '../topics/missing-topic.ts'
 import { done, NothingDeletedError, record, table, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const RETRY_COUNT_RANGE = { min: -1, max: 1_000_000 }
 const RETRY_POLICY_FIELDS = ['customizedRetryPolicy', 'exponentialRetryPolicy']
@@ -45,7 +45,7 @@ const createVerb = verb('group', 'create', {
   about: 'create or change a consumer group',
   options: {
     group: required('group', 'name of the group'),
-    ...choice,
+    ...brokerOptions,
     enable: optionalBoolean('whether the group may consume'),
     broadcast: optionalBoolean('whether broadcast consumption is allowed'),
     fromMin: optionalBoolean('whether consuming may start at the beginning of queues'),
@@ -123,7 +123,7 @@ const createManyVerb = verb('group', 'create-many', {
       'file',
       'JSON list with the RocketMQ keys: groupName, consumeEnable, retryMaxTimes and more (docs/reference/files.md)',
     ),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['file'],
   mqadmin: { name: 'updateSubGroupList', flags: { 'f,filename': 'file', ...brokerFlags } },
@@ -162,7 +162,7 @@ const deleteVerb = deletion('group', 'delete', {
   about: 'delete a consumer group with its retry and dead-letter topics',
   options: {
     group: required('group', 'name of the group'),
-    ...choice,
+    ...brokerOptions,
     offsets: flag('delete its committed offsets too'),
   },
   positional: ['group'],
@@ -202,7 +202,7 @@ const deleteVerb = deletion('group', 'delete', {
 
 const config = verb('group', 'config', {
   about: 'show the settings of a group on each broker',
-  options: { group: required('group', 'name of the group'), ...choice },
+  options: { group: required('group', 'name of the group'), ...brokerOptions },
   positional: ['group'],
   mqadmin: { name: 'getConsumerConfig', flags: { 'g,groupName': 'group' } },
   api: { changes: false, rows: 'GroupConfig' },
@@ -254,7 +254,7 @@ const consumeModeVerb = verb('group', 'mode', {
     topic: required('topic', 'name of the topic'),
     mode: oneOf('PULL', ['PULL', 'POP'], 'how the group consumes'),
     shareQueues: integer(0, { min: -1, max: 65_536 }, 'with POP: queues per member'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['group', 'topic', 'mode'],
   mqadmin: {
@@ -282,13 +282,13 @@ const consumeModeVerb = verb('group', 'mode', {
   },
 })
 
-const readable = verb('group', 'readable', {
+const readableVerb = verb('group', 'readable', {
   about: 'show or change whether a group may read a topic',
   options: {
     group: required('group', 'name of the group'),
     topic: required('topic', 'name of the topic'),
     readable: optionalBoolean('new value'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['group', 'topic'],
   api: {
@@ -312,7 +312,7 @@ const readable = verb('group', 'readable', {
 })
 
 export const groupVerbs: readonly Verb[] = [
-  ...[createVerb, createManyVerb, deleteVerb, config, consumeModeVerb, readable],
+  ...[createVerb, createManyVerb, deleteVerb, config, consumeModeVerb, readableVerb],
 ]
 
 /**
@@ -331,7 +331,7 @@ export async function deleteGroup(
     await cluster.broker(address, RequestCode.DELETE_SUBSCRIPTIONGROUP, { groupName: group, cleanOffset })
     for (const topic of topics)
       await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic }).catch((error: unknown) => {
-        // The dead-letter topic has separate permissions. The group is already deleted, so only report a denial.
+        // Deleting the dead-letter topic needs another permission. The group is already gone, so only report a denial.
         if (!isForbidden(error)) throw error
         kept.push(`Topic ${topic} was left out: ${error.message}`)
       })
@@ -344,7 +344,7 @@ export async function deleteGroup(
 }
 
 /**
- * Adds a retry policy and attribute changes to a group's settings, as typed: only brokers can validate them.
+ * Adds a retry policy and attribute changes to a group's settings. Brokers validate the attributes.
  * @throws MqError invalidParameter if the policy is not valid JSON
  */
 function withPolicy(

@@ -1,5 +1,5 @@
 import { AUDIT_PARTS } from '../../protocol/body/audit-entries.ts'
-import { askAll, type Server } from '../cluster/ask-all.ts'
+import { mergeListsOfServers, type Server } from '../cluster/ask-all.ts'
 import { auditEntriesAt } from '../cluster/audit-entries.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
@@ -10,14 +10,15 @@ import { timeCells } from '../output/rows.ts'
 import { type HistoryContext, withShortTimeouts } from '../reports/short-timeouts.ts'
 import { leaderChangesAt, mergedChanges } from '../topology/replication/leader-changes.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
-const needs = 'Only TernMQ brokers have this. RocketMQ brokers write such events to their own log files.'
+const requirementHint =
+  'Only TernMQ brokers have this. RocketMQ brokers write such events to their own log files.'
 
 const auditVerb = verb('broker', 'audit', {
   about: 'show who has changed something or read messages, newest first',
   empty: 'The audit log has no such entries.',
-  needs,
+  needs: requirementHint,
   options: {
     user: text('name', 'only requests of this user'),
     kind: optionalOneOf(
@@ -29,7 +30,7 @@ const auditVerb = verb('broker', 'audit', {
     from: timeOption('only entries since this time'),
     to: timeOption('only entries until this time'),
     max: integer(200, { min: 1, max: 100_000 }, 'maximum number of entries'),
-    ...choice,
+    ...brokerOptions,
   },
   api: { changes: false, rows: 'AuditEntry' },
   mcp: {
@@ -42,7 +43,7 @@ const auditVerb = verb('broker', 'audit', {
     const filter = { user, kind, request, grep, ...windowOf({ from, to }, clock.nowMs()) }
     const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
     // Fetch one entry more than `max`, to detect that the list is truncated.
-    const found = await askAll(
+    const found = await mergeListsOfServers(
       context,
       await brokersOf(context, { broker, cluster }),
       ({ address }) => auditEntriesAt(namesrvs.includes(address) ? given : context, address, filter, max + 1),
@@ -73,13 +74,15 @@ const auditVerb = verb('broker', 'audit', {
 const leaderChangesVerb = verb('broker', 'leaders', {
   about: 'show the changes of masters and of Raft leaders, newest first',
   empty: 'No master or leader has changed.',
-  needs,
-  options: choice,
+  needs: requirementHint,
+  options: brokerOptions,
   api: { changes: false, rows: 'LeaderChange' },
   async run(given, input) {
     const context = withShortTimeouts(given)
     const brokers = await brokersOf(context, input)
-    const found = await askAll(context, brokers, ({ address }) => leaderChangesAt(context.cluster, address))
+    const found = await mergeListsOfServers(context, brokers, ({ address }) =>
+      leaderChangesAt(context.cluster, address),
+    )
     const changes = [...new Set(brokers.map(({ brokerName }) => brokerName))].flatMap((broker) =>
       mergedChanges(found.filter(({ server }) => server.brokerName === broker).map(({ item }) => item)).map(
         (change) => ({ ...change, broker }),

@@ -6,13 +6,13 @@ import { fetchClusterGroups, requireJoined } from '../topology/adoption/cluster-
 import { planRecovery } from '../topology/adoption/recovery-plan.ts'
 import { type CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { done, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const DATA_LOSS_WARNING = 'Changes that the chosen copy lacks are undone, including revocations.'
 
 const moveCatalogueVerb = verb('cluster', 'move-catalogue', {
   about: 'make another broker group the keeper of the catalogue, while clients work',
-  options: { to: required('broker', 'name of the next keeper'), cluster: choice.cluster },
+  options: { to: required('broker', 'name of the next keeper'), cluster: brokerOptions.cluster },
   positional: ['to'],
   async run(context, { cluster, to }) {
     await setKeeper(context, requireJoined(await fetchClusterGroups(context.cluster, cluster), to), {
@@ -31,7 +31,7 @@ const recoverCatalogueVerb = verb('cluster', 'recover-catalogue', {
       'broker',
       'the group whose copy counts, and which becomes the keeper (default: the newest copy)',
     ),
-    cluster: choice.cluster,
+    cluster: brokerOptions.cluster,
     dryRun: flag('only show the copies, and the next keeper'),
     ignoreAbsent: flag('go on although groups are down, whose copies can be newer'),
   },

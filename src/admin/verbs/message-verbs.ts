@@ -9,11 +9,11 @@ import { DecodedRows } from '../messages/decoded-rows.ts'
 import { findMessages } from '../messages/key-search.ts'
 import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { findById, findByQueueOffset, warnIfBlocked } from '../messages/message-lookup.ts'
-import { listedRows, messageRecord, messageTable } from '../messages/message-text.ts'
+import { listRowFormatter, messageRecord, messageTable } from '../messages/message-text.ts'
 import { offsetIdOf } from '../messages/resend/resend.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
 import { countText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import { type Row, record, table, type Verb, verb } from '../verb.ts'
 import { explainVerb } from './explain-verb.ts'
 import { sendVerb } from './send-verb.ts'
@@ -136,12 +136,12 @@ const findByKeyVerb = verb('message', 'find', {
     })
     await warnIfBlocked({ cluster, warn }, found)
     if (isCut) {
-      const all = ternmq('message', 'export', input.topic, isTag ? '--tags' : '--key', input.key)
+      const all = ternmqCommand('message', 'export', input.topic, isTag ? '--tags' : '--key', input.key)
       warn(
         `a broker returns only its newest ${countText(input.max, 'message')}, so there may be more. Choose an earlier time, or get all with ${all}`,
       )
     }
-    const [rowOf, decoded] = [listedRows(context), new DecodedRows(context)]
+    const [rowOf, decoded] = [listRowFormatter(context), new DecodedRows(context)]
     const rows: Row[] = []
     for (const each of found) rows.push(await decoded.ofTopic(rowOf(each), each.message))
     return { ...messageTable(rows), failure }
@@ -214,7 +214,7 @@ const queueEntriesVerb = verb('message', 'entries', {
     })
     const range = decodeConsumeQueueRange(body)
     const isEmpty = range.maxQueueIndex <= range.minQueueIndex
-    // Without a subscription, brokers report every entry as filtered out, which would mislead.
+    // Show filter results only if the group has a subscription: otherwise brokers report all entries as filtered.
     const hasFilter = input.group !== undefined && range.subscriptionData !== undefined
     if (input.group !== undefined && !hasFilter)
       await assertGroupExists(cluster, input.group, { broker: input.broker })

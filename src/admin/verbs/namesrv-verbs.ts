@@ -117,7 +117,7 @@ const wipeWritePermVerb = verb('namesrv', 'wipe-write', {
       brokerName,
     }))
       rows.push({ namesrv, topics: extFields.wipeTopicCount })
-    // Check the broker name only if no topic changed: a group that is down is unregistered but still has topics.
+    // Report an unknown broker name only if no topic changed, as a stopped broker is unregistered but still has topics.
     if (rows.every(({ topics }) => topics === '0')) await cluster.selectedBrokers({ broker: brokerName })
     return table(rows, undefined, `To undo: ternmq namesrv add-write ${brokerName}`)
   },

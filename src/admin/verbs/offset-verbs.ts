@@ -19,7 +19,7 @@ const END = -1
 const COLUMNS = ['broker', 'queue', 'before', 'now', 'messages']
 
 /** The hint shown if a broker lacks the undo feature: only TernMQ brokers store previous offsets. */
-const needs =
+const requirementHint =
   'Only TernMQ brokers store previous offsets. With RocketMQ, save the output of ternmq offset show before a reset, and restore it with ternmq offset reset --queue N --offset N --broker NAME.'
 
 const groupAndTopicOptions = {
@@ -178,7 +178,7 @@ const changesVerb = verb('offset', 'changes', {
     topic: text('topic', 'only this topic'),
     broker: text('broker', 'only this broker, by name or host:port'),
   },
-  needs,
+  needs: requirementHint,
   api: { changes: false, rows: 'OffsetChange' },
   mcp: {
     about: 'Recent changes of the offsets of groups, with the id and broker that offset_undo needs.',
@@ -206,7 +206,7 @@ const undoVerb = verb('offset', 'undo', {
     broker: text('broker', 'broker of the change, by name or host:port. Required if there are several'),
   },
   positional: ['id'],
-  needs,
+  needs: requirementHint,
   api: {
     changes: true,
     rows: 'MovedOffset',
@@ -399,7 +399,7 @@ async function rowsOfBrokers(
   return rows.filter(({ broker }) => names.includes(String(broker)))
 }
 
-/** Returns the offset that a reset would set in each queue, as looked up on the brokers. */
+/** Returns one row per queue with the offset that a reset would set, as looked up on the brokers. */
 async function previewRows(
   cluster: Cluster,
   before: readonly Row[],

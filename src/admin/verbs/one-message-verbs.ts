@@ -10,7 +10,7 @@ import { idOf, resend } from '../messages/resend/resend.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
 import { flag, type InputOf, required, requiredInteger, text } from '../option.ts'
 import { countText } from '../output/rows.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import { done, type Verb, type VerbContext, verb } from '../verb.ts'
 import { resetVerb } from './offset-verbs.ts'
 
@@ -76,9 +76,9 @@ async function checkIsNext({ cluster }: VerbContext, group: string, found: Found
     new ClientError('invalidParameter', `${reason} Nothing was changed.`)
   // Refuse a static topic's logical queue, because an offset reset takes physical queue ids.
   if (isLogicalQueue({ brokerName: broker }))
-    throw refusal(`Topic ${topic} is static, so use ${ternmq('offset', 'reset')}.`)
+    throw refusal(`Topic ${topic} is static, so use ${ternmqCommand('offset', 'reset')}.`)
   const { committed, heldUntilMs } = (await groupFactsOf(cluster, found, group)).progress
-  // Refuse a popped, unacknowledged message: an offset reset would not skip it.
+  // Refuse a message that was popped but not yet acknowledged, because moving the group's offset would not skip it.
   if (heldUntilMs !== undefined)
     throw refusal(
       `Group ${group} pops, and holds this message. It is retried until it is acknowledged or becomes a dead letter.`,
@@ -90,7 +90,7 @@ async function checkIsNext({ cluster }: VerbContext, group: string, found: Found
   const next = (await reader?.next(1))?.[0]?.queueOffset ?? committed
   if (next < queueOffset)
     throw refusal(
-      `Group ${group} is at offset ${next}, ${countText(queueOffset - next, 'offset')} before this message. To skip those too, use ${ternmq('offset', 'reset')}.`,
+      `Group ${group} is at offset ${next}, ${countText(queueOffset - next, 'offset')} before this message. To skip those too, use ${ternmqCommand('offset', 'reset')}.`,
     )
 }
 
@@ -102,6 +102,6 @@ function findResendableMessage(
   if (group === undefined) return findByQueueOffset(context, input)
   throw new ClientError(
     'invalidParameter',
-    `Topic ${input.topic} has retries or dead letters. To send a dead letter again, use ${ternmq('dlq', 'redrive', group, '--id')} ID.`,
+    `Topic ${input.topic} has retries or dead letters. To send a dead letter again, use ${ternmqCommand('dlq', 'redrive', group, '--id')} ID.`,
   )
 }

@@ -46,7 +46,7 @@ const list = verb('cluster', 'operations', {
   },
 })
 
-const wait = verb('cluster', 'wait', {
+const waitVerb = verb('cluster', 'wait', {
   about: 'show the progress of an operation until it has ended; fails if it is cancelled',
   options: { id },
   positional: ['id'],
@@ -74,4 +74,4 @@ const cancelVerb = verb('cluster', 'cancel', {
   },
 })
 
-export const operationVerbs: readonly Verb[] = [list, wait, cancelVerb]
+export const operationVerbs: readonly Verb[] = [list, waitVerb, cancelVerb]

@@ -6,9 +6,9 @@ import {
   type PendingList,
 } from '../../protocol/body/pending-messages.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { askAll } from '../cluster/ask-all.ts'
+import { mergeListsOfServers } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
-import { CONSUMERS_WAIT_TEXT, loadingText } from '../groups/blocked-queues.ts'
+import { CONSUMERS_WAIT_TEXT, stillLoadingWarning } from '../groups/blocked-queues.ts'
 import { kafkaTransactionsAt } from '../groups/kafka-transactions.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
@@ -16,20 +16,20 @@ import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 type RequestContext = Pick<VerbContext, 'cluster' | 'warn'>
 
-const needs = 'Only TernMQ brokers list their pending messages.'
+const requirementHint = 'Only TernMQ brokers list their pending messages.'
 
-const KAFKA_NOTE = [
+const KAFKA_TRANSACTION_NOTE = [
   `A Kafka transaction holds up its queue from its offset on. ${CONSUMERS_WAIT_TEXT}`,
   'Its group is its transactional id. The broker aborts it at its timeout. To abort it now, use kafka-transactions.sh forceTerminateTransaction.',
 ]
 
-const max = integer(100, { min: 1, max: PENDING_COUNT_MAX }, 'maximum number of messages')
+const maxOption = integer(100, { min: 1, max: PENDING_COUNT_MAX }, 'maximum number of messages')
 
 const list = verb('delay', 'list', {
   about: 'list delayed messages that are not due yet, the next ones first',
   empty: 'No pending delayed messages were found.',
-  needs,
-  options: { topic: text('topic', 'only messages for this topic'), max },
+  needs: requirementHint,
+  options: { topic: text('topic', 'only messages for this topic'), max: maxOption },
   api: { changes: false, rows: 'Delay' },
   mcp: { about: 'Delayed and timer messages that are not due yet, those due first.', paging: 'skip' },
   async run(context, { topic, max: maxNum }) {
@@ -50,7 +50,7 @@ const list = verb('delay', 'list', {
 const summary = verb('delay', 'summary', {
   about: 'count the pending messages of each delay level, and the timers of each topic',
   empty: 'No delayed messages are pending.',
-  needs,
+  needs: requirementHint,
   options: {},
   api: { changes: false, rows: 'DelayCount' },
   async run(context) {
@@ -69,8 +69,8 @@ const pending = verb('transaction', 'pending', {
   about:
     'list transactional messages that wait for their producer, and open Kafka transactions, the oldest first',
   empty: 'No transactions are pending.',
-  needs,
-  options: { group: text('group', 'only this producer group, or Kafka transactional id'), max },
+  needs: requirementHint,
+  options: { group: text('group', 'only this producer group, or Kafka transactional id'), max: maxOption },
   api: { changes: false, rows: 'PendingTransaction' },
   mcp: {
     about:
@@ -115,23 +115,30 @@ const pending = verb('transaction', 'pending', {
       'ageSeconds',
       'timeoutSeconds',
     ]
-    return { ...table(rows, [...both, ...ofHalves], KAFKA_NOTE), spare: [...spare, 'keys', 'timeoutSeconds'] }
+    return {
+      ...table(rows, [...both, ...ofHalves], KAFKA_TRANSACTION_NOTE),
+      spare: [...spare, 'keys', 'timeoutSeconds'],
+    }
   },
 })
 
 /** The commands for messages that consumers cannot get yet: delayed messages and open transactions. */
 export const pendingVerbs: readonly Verb[] = [list, summary, pending]
 
-/** The open Kafka transactions of all brokers, with the fields of a transactional message. */
+/** Lists the open Kafka transactions of all brokers, in the same row format as RocketMQ's half messages. */
 async function listKafkaTransactions(
   { cluster, warn }: RequestContext,
   fields: Fields,
 ): Promise<(Row & { readonly kind: string; readonly storedMs: number; readonly ageMs: number })[]> {
-  const found = await askAll({ warn }, await cluster.readableBrokers(), async ({ address, brokerName }) => {
-    const { entries, isLoading } = await kafkaTransactionsAt(cluster, address, fields)
-    if (isLoading) warn(loadingText(brokerName))
-    return entries
-  })
+  const found = await mergeListsOfServers(
+    { warn },
+    await cluster.readableBrokers(),
+    async ({ address, brokerName }) => {
+      const { entries, isLoading } = await kafkaTransactionsAt(cluster, address, fields)
+      if (isLoading) warn(stillLoadingWarning(brokerName))
+      return entries
+    },
+  )
   return found.map(({ item, server }) => {
     const { ageMs, maxOffset, offset, queueId, storedMs, timeoutMs, topic, transactionalId = '' } = item
     return {
@@ -153,13 +160,17 @@ async function listPendingEntries<Entry>(
   decode: (body: Buffer) => PendingList<Entry>,
 ): Promise<(Entry & { readonly broker: string })[]> {
   const { cluster, warn } = context
-  const found = await askAll(context, await cluster.readableBrokers(), async ({ address, brokerName }) => {
-    const { entries, isPartial, isSlave } = decode((await cluster.broker(address, code, fields)).body)
-    if (isSlave) warn(`the ${what} of ${brokerName} are left out: only its master knows them`)
-    const doubt =
-      code === RequestCode.TERN_COUNT_DELAYS ? 'deleted ones may be counted' : 'some may be missing'
-    if (isPartial) warn(`${brokerName} has searched only a part of its pending messages, so ${doubt}`)
-    return entries
-  })
+  const found = await mergeListsOfServers(
+    context,
+    await cluster.readableBrokers(),
+    async ({ address, brokerName }) => {
+      const { entries, isPartial, isSlave } = decode((await cluster.broker(address, code, fields)).body)
+      if (isSlave) warn(`the ${what} of ${brokerName} are left out: only its master knows them`)
+      const doubt =
+        code === RequestCode.TERN_COUNT_DELAYS ? 'deleted ones may be counted' : 'some may be missing'
+      if (isPartial) warn(`${brokerName} has searched only a part of its pending messages, so ${doubt}`)
+      return entries
+    },
+  )
   return found.map(({ item, server }) => ({ broker: server.brokerName, ...item }))
 }

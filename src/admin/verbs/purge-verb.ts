@@ -12,10 +12,13 @@ const purgeVerb = deletion('topic', 'purge', {
     'Only TernMQ 0.12.0 and later can empty a topic. Otherwise, let each group skip: ternmq offset skip.',
   destroys: ({ topic }) => topic,
   isMissing: ({ code }) => code === 'topicNotExist',
-  effect,
+  effect: purgeEffectText,
   async question(context, input) {
     const messages = await requestPurge(context, RequestCode.TERN_PREVIEW_PURGE, input.topic)
-    return { text: `${effect(input)} Lost: up to ${countText(messages, 'message')}.`, record: { messages } }
+    return {
+      text: `${purgeEffectText(input)} Lost: up to ${countText(messages, 'message')}.`,
+      record: { messages },
+    }
   },
   api: { changes: true, record: 'PurgedTopic' },
   mcp: { about: 'Deletes all messages of a topic, and keeps the topic. This cannot be undone.' },
@@ -27,7 +30,7 @@ const purgeVerb = deletion('topic', 'purge', {
 
 export const purgeVerbs: readonly Verb[] = [purgeVerb]
 
-function effect({ topic }: { readonly topic: string }): string {
+function purgeEffectText({ topic }: { readonly topic: string }): string {
   return `This deletes all messages of topic ${topic}, for all groups. Its delayed messages and retries stay.`
 }
 

@@ -1,5 +1,5 @@
 import { splitCommaList } from '../option.ts'
-import { ternmq } from '../output/shell-words.ts'
+import { ternmqCommand } from '../output/shell-words.ts'
 import type { UserServerChoice } from '../users/user-servers.ts'
 import type { Row } from '../verb.ts'
 
@@ -38,7 +38,7 @@ export function replacementWarnings(
 }
 
 /**
- * Warns about each Default-policy Allow that is wider than the new Allow. Kafka's ACLs can move an Allow there.
+ * Warns of each Allow in the user's Default policy that stays in effect and is wider than the new Allow.
  * @param defaults rows of `acl list` for the same resources
  */
 export function keptDefaultWarnings(defaults: readonly Row[], input: AclGrantInput): string[] {
@@ -74,7 +74,7 @@ function warningOf(
       ? [`--${withNamesrv ? '' : 'no-'}with-namesrv`]
       : []),
   ]
-  const command = ternmq('acl', 'change', subject, String(resource), String(actions), ...flags)
+  const command = ternmqCommand('acl', 'change', subject, String(resource), String(actions), ...flags)
   const place = broker === undefined ? '' : ` on ${broker}`
   return `this has replaced "${decision} ${actions}" for ${resource}${place}, ${REPLACEMENT_REASON}. To undo: ${command}`
 }

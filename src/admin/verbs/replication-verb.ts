@@ -1,7 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import {
   COMPARE_GROUPS_ADVICE,
-  isInRoster,
+  isInRaftConfig,
   isMemberUp,
   type MemberStatus,
 } from '../../protocol/body/replication-status.ts'
@@ -20,7 +20,7 @@ import {
 } from '../topology/replication/replication-groups.ts'
 import { ACCESS_DENIED_PREFIX } from '../topology/replication/replication-report.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const COLUMNS = [
   ...['broker', 'id', 'role', 'address', 'processId', 'maxOffset', 'behind', 'behindSeconds'],
@@ -36,7 +36,7 @@ const SPLIT_BRAIN_COLUMNS = RAFT_COLUMNS.toSpliced(1, 0, 'raftGroup')
 const replicationVerb = verb('broker', 'replication', {
   about:
     'show masters, slaves and the members of Raft groups, their versions, and how far each has copied the log',
-  options: choice,
+  options: brokerOptions,
   mqadmin: {
     name: 'haStatus',
     flags: { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster', 'i,interval': '' },
@@ -144,7 +144,7 @@ function failuresOf({ brokerName, members, raft }: ReplicationGroup, isWhole: bo
   ]
 }
 
-/** Returns a row per Raft member. A member that belongs to a rival group is listed under that group. */
+/** Returns a row per Raft member. After a split brain, each member is listed under its own Raft group. */
 function raftRows(group: RaftGroup): Row[] {
   const others = (group.rivals ?? []).flatMap((rival) =>
     runningMembers(rival).map((member) => memberRow(rival, member)),
@@ -158,7 +158,7 @@ function raftRows(group: RaftGroup): Row[] {
 function memberRow(group: RaftGroup, member: MemberStatus): Row {
   const isUp = isMemberUp(member)
   // Only a leader knows how far a member lags.
-  const hasLag = isUp && hasLeader(group) && isInRoster(member)
+  const hasLag = isUp && hasLeader(group) && isInRaftConfig(member)
   return {
     broker: group.brokerName,
     member: member.name,

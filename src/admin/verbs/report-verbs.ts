@@ -1,4 +1,4 @@
-import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import { mismatchAdvice } from '../../protocol/body/consumer-connection.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/blocked-queues.ts'
 import { flag, required, text } from '../option.ts'
@@ -12,7 +12,7 @@ import {
   inFlightSecondsOf,
   isSlow,
   lagSecondsOf,
-  stuckSeconds,
+  stuckSecondsOption,
 } from '../reports/group-health.ts'
 import { type GroupSummary, groupSummaries, queuesOf } from '../reports/group-summaries.ts'
 import { ReportingCluster, type ReportScope } from '../reports/reporting-cluster.ts'
@@ -20,11 +20,11 @@ import { STORAGE_COLUMNS } from '../reports/topic-storage.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
 import { byLag } from '../verb-specs.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const brokerSummary = verb('broker', 'summary', {
   about: 'show role, rates, disk and memory of all brokers, also of slaves and members that are down',
-  options: choice,
+  options: brokerOptions,
   api: { changes: false, rows: 'BrokerSummary' },
   mcp: {
     about: 'All brokers with role, version, rates and disk usage, also those that are down.',
@@ -58,7 +58,7 @@ const topicSummary = verb('topic', 'summary', {
   options: {
     topic: text('topic', 'only this topic'),
     system: flag('add system, retry and dead-letter topics'),
-    ...choice,
+    ...brokerOptions,
   },
   api: { changes: false, rows: 'TopicSummary' },
   mcp: {
@@ -100,8 +100,8 @@ const groupSummary = verb('group', 'summary', {
     group: text('group', 'only this group'),
     topic: text('topic', 'only the groups of this topic, with their lag in it'),
     system: flag('add the system groups of the brokers'),
-    stuckSeconds,
-    ...choice,
+    stuckSeconds: stuckSecondsOption,
+    ...brokerOptions,
   },
   api: { changes: false, rows: 'GroupSummary' },
   mcp: {
@@ -135,7 +135,7 @@ const groupSummary = verb('group', 'summary', {
   },
 })
 
-/** Returns the `inFlight` column if any row has a value for it, which only groups that pop do. */
+/** Returns the `inFlight` column if any row has a value for it. Only groups that use pop have one. */
 function inFlightColumn(rows: readonly { readonly inFlight?: Value }[]): string[] {
   return rows.some(({ inFlight }) => inFlight) ? ['inFlight'] : []
 }
@@ -166,7 +166,7 @@ function groupRow(summary: GroupSummary, stuckMs: number): Row {
 const groupOptions = {
   group: required('group', 'name of the group'),
   topic: text('topic', 'only the queues of this topic, and those for retries'),
-  ...choice,
+  ...brokerOptions,
 }
 
 async function fetchGroupSummary(
@@ -254,7 +254,7 @@ const groupMembers = verb('group', 'members', {
       }
     })
     const notes = contradictions.map(({ kind, text: how }) => {
-      const { effect, todo } = contradictionAdvice[kind]
+      const { effect, todo } = mismatchAdvice[kind]
       return `The members contradict each other: ${how}. ${effect}. To correct it, ${todo}.`
     })
     const columns = [
@@ -270,14 +270,14 @@ const groupMembers = verb('group', 'members', {
       'subscribed',
     ]
     return {
-      ...table(rows, columns, [...notes, ...popNotes(summary)]),
+      ...table(rows, columns, [...notes, ...popConsumerNotes(summary)]),
       shown: { isSlow: { heading: 'slow' } },
       spare: ['version', 'language', 'address', ...(isDivided ? [] : ['subscribed'])],
     }
   },
 })
 
-function popNotes({ inFlight = 0, lag = 0, members = [] }: GroupSummary): string[] {
+function popConsumerNotes({ inFlight = 0, lag = 0, members = [] }: GroupSummary): string[] {
   if (!members.some(({ isPopping }) => isPopping)) return []
   return [
     `Members that pop, as 5.x clients do, share all queues. The group has ${countText(lag, 'unread message')}, and ${inFlight} received but not acknowledged.`,
@@ -288,7 +288,7 @@ const clientList = verb('client', 'list', {
   about: 'list the connected producers and consumers, each with its groups',
   empty: ({ group }) =>
     group === undefined ? 'No clients are connected.' : `No client of group ${group} is connected.`,
-  options: { group: text('group', 'only this producer group or consumer group'), ...choice },
+  options: { group: text('group', 'only this producer group or consumer group'), ...brokerOptions },
   api: { changes: false, rows: 'Client' },
   mcp: {
     about: 'Connected producers and consumers with their group, address, language and version.',
@@ -303,10 +303,10 @@ const clientList = verb('client', 'list', {
   },
 })
 
-const problems = verb('cluster', 'problems', {
+const problemsVerb = verb('cluster', 'problems', {
   about: 'list what is wrong with brokers and groups now, the worst first, each with a command',
   empty: 'No problems were found.',
-  options: { stuckSeconds, ...choice },
+  options: { stuckSeconds: stuckSecondsOption, ...brokerOptions },
   api: { changes: false, rows: 'Problem' },
   mcp: {
     about:
@@ -336,5 +336,5 @@ export const reportVerbs: readonly Verb[] = [
   groupMembers,
   clientList,
   brokerSummary,
-  problems,
+  problemsVerb,
 ]

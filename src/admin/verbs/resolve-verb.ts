@@ -8,7 +8,7 @@ import { fetchClusterGroups, joinedLeaders, requireJoined } from '../topology/ad
 import { hasValue, inventoryOf, titleOf } from '../topology/adoption/differences.ts'
 import type { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { done, JsonOnly, type Output, table, type Verb, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const options = {
   kind: text('kind', 'such as user or topic'),
@@ -16,7 +16,7 @@ const options = {
   all: flag('resolve all differences, or all of the kind'),
   from: text('broker', 'take the version of this broker group. A user that it lacks is deleted everywhere'),
   delete: flag('delete users, devices or quotas everywhere'),
-  cluster: choice.cluster,
+  cluster: brokerOptions.cluster,
 }
 
 type Input = InputOf<typeof options>
@@ -113,7 +113,7 @@ function conflictTable(disputes: ReadonlyMap<string, string>): Output {
   return table(rows, undefined, rows.length > 0 ? note : undefined)
 }
 
-/** Sends a resolution to the leaders one at a time, because they all edit the same catalogue entries. */
+/** Sends a conflict resolution to the group leaders one at a time, as they all edit the same catalogue entries. */
 async function sendResolution(
   leaders: readonly CatalogueReader[],
   ids: readonly string[],

@@ -21,13 +21,13 @@ const RESTART_MS_MAX = 120_000
 /** How long a broker may still respond in its old role before the role change counts as failed. */
 const SAME_ROLE_MS_MAX = 10_000
 
-const slave = required('broker', 'the slave: host:port, or its brokerName if it has only one slave')
+const slaveOption = required('broker', 'the slave: host:port, or its brokerName if it has only one slave')
 
 const promoteVerb = verb('broker', 'promote', {
   about:
     'make a slave the master of its group, or a member of a Raft group its leader, without a restart of the process',
   options: {
-    slave,
+    slave: slaveOption,
     force: flag(
       'also if the master is running, which then becomes a slave; or if messages are missing on this slave',
     ),
@@ -59,7 +59,7 @@ const rebuildVerb = verb('broker', 'rebuild', {
   about:
     'let a refused slave or a diverged member of a Raft group copy the log again. Messages that only it has are saved first',
   options: {
-    slave,
+    slave: slaveOption,
     force: flag('also if the master has none of its messages, as after the loss of a disk'),
   },
   positional: ['slave'],
@@ -138,7 +138,7 @@ function raftMemberError({ address }: BrokerAddress, { group, name }: RaftStatus
   )
 }
 
-/** Like `Cluster.broker`, but if an unregistered address is unreachable, the error lists the registered ones. */
+/** Sends a broker request. If the address is unreachable and not registered, the error lists the registered ones. */
 async function requestWithAddressHint(
   cluster: Cluster,
   address: string,

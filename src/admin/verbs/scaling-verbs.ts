@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { MACHINE_RUNS } from '../../protocol/catalogue/machines.ts'
+import { MACHINE_RUNNING_TEXT } from '../../protocol/catalogue/machines.ts'
 import { deletion } from '../deletion.ts'
 import { flag, integer, optionalInteger, required } from '../option.ts'
 import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
@@ -7,11 +7,11 @@ import { pause, type Verb, verb } from '../verb.ts'
 import { addGroup } from './add-group-verb.ts'
 import { drainVerbs } from './drain-verbs.ts'
 
-/** How long `forget-machine` retries: the catalogue keeper notices a stopped machine only when its poll is overdue. */
+/** How long `forget-machine` retries, because the catalogue keeper notices a stopped machine only after a timeout. */
 const STOP_DETECTION_MS = 8000
 const RETRY_MS = 250
 
-const machine = required('machine', 'its machineName')
+const machineOption = required('machine', 'its machineName')
 
 const moveOptions = {
   parallel: integer(2, { min: 1, max: 100 }, 'moves that run at the same time'),
@@ -24,7 +24,7 @@ const moveOptions = {
 
 const drainMachine = verb('cluster', 'drain-machine', {
   about: 'move all Raft members of a running or dead machine to other machines',
-  options: { machine, ...moveOptions },
+  options: { machine: machineOption, ...moveOptions },
   positional: ['machine'],
   api: { changes: true, record: 'OperationPlan', without: ['wait'] },
   mcp: { about: 'Begins to move all Raft members off a running or dead machine.' },
@@ -33,7 +33,7 @@ const drainMachine = verb('cluster', 'drain-machine', {
 
 const activateMachine = verb('cluster', 'activate-machine', {
   about: 'let a drained machine take brokers again',
-  options: { machine, dryRun: OPERATION_OPTIONS.dryRun },
+  options: { machine: machineOption, dryRun: OPERATION_OPTIONS.dryRun },
   positional: ['machine'],
   api: { changes: true, record: 'OperationPlan' },
   mcp: { about: 'Lets a drained machine take brokers again.' },
@@ -42,7 +42,7 @@ const activateMachine = verb('cluster', 'activate-machine', {
 
 const forgetMachine = deletion('cluster', 'forget-machine', {
   about: 'delete a drained and stopped machine from the catalogue',
-  options: { machine, dryRun: OPERATION_OPTIONS.dryRun },
+  options: { machine: machineOption, dryRun: OPERATION_OPTIONS.dryRun },
   positional: ['machine'],
   destroys: ({ dryRun, machine }) => (dryRun ? undefined : machine),
   isLossless: true,
@@ -56,7 +56,7 @@ const forgetMachine = deletion('cluster', 'forget-machine', {
       try {
         return await startOperation(context, 'forget-machine', { ...input, wait: true })
       } catch (error) {
-        if (!messageOf(error).includes(MACHINE_RUNS) || context.clock.monoMs() > untilMs) throw error
+        if (!messageOf(error).includes(MACHINE_RUNNING_TEXT) || context.clock.monoMs() > untilMs) throw error
       }
       await pause(context, RETRY_MS)
       context.signal.throwIfAborted()

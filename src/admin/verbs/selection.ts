@@ -5,7 +5,7 @@ import { groupsOfTopic } from '../groups/topic-groups.ts'
 import { text } from '../option.ts'
 
 /** The options that select brokers. Default: all masters of the cluster. */
-export const choice = {
+export const brokerOptions = {
   cluster: text('cluster', 'only brokers of this cluster'),
   broker: text('broker', 'only this broker, by name or host:port'),
 }

@@ -4,7 +4,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
-import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
+import { statusOfRefused, unregisteredText } from '../cluster/refused-brokers.ts'
 import type { Dialects } from '../dialects/dialects.ts'
 import { bytesOfHex } from '../dialects/message-content.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
@@ -151,7 +151,7 @@ function commonMessageFields({ clock, dialects }: VerbContext, input: Input): Om
   }
 }
 
-/** Warns that `--keys` drops extra spaces: with a single-key protocol, that changes the key and so the queue. */
+/** Warns that `--keys` drops extra spaces. For a protocol with one key, such as Kafka, that can change the queue. */
 function warnOfDroppedSpaces(context: VerbContext, { keys = '' }: Input): void {
   if (!/^ | $| {2}/.test(keys)) return
   const hex = Buffer.from(keys).toString('hex')
@@ -217,7 +217,7 @@ async function nameOfMaster(cluster: Cluster, chosen: string): Promise<string> {
   throw new ClientError(
     'notFound',
     status
-      ? waitingText(chosen, status)
+      ? unregisteredText(chosen, status)
       : `No broker is registered with the address ${chosen}. ternmq broker list shows all`,
   )
 }

@@ -8,7 +8,7 @@ import { countText, localText, timeCells } from '../output/rows.ts'
 import type { RebuildReport, StoreLocation, StoreReport } from '../store-tool.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
 
-const dir = required('folder', 'folder of storePathRootDir of a stopped broker')
+const dirOption = required('folder', 'folder of storePathRootDir of a stopped broker')
 const storePathCommitLog = text(
   'folders',
   'folders of the log, as in the settings of the broker (default: commitlog in <dir>)',
@@ -19,11 +19,11 @@ const messageDelayLevel = text(
 )
 const OFFSET_RANGE = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
-const check = verb('store', 'check', {
+const checkVerb = verb('store', 'check', {
   about: 'check the store of a stopped broker, of TernMQ or RocketMQ',
   empty: ({ topic }) =>
     topic === undefined ? 'The store has no queues.' : `The store has no queues of topic ${topic}.`,
-  options: { dir, storePathCommitLog, topic: text('topic', 'only rows of this topic') },
+  options: { dir: dirOption, storePathCommitLog, topic: text('topic', 'only rows of this topic') },
   positional: ['dir'],
   isLocal: true,
   opens: locationOf,
@@ -45,7 +45,7 @@ const check = verb('store', 'check', {
 const dumpVerb = verb('store', 'dump', {
   about: 'print messages of a store in the order of the log',
   options: {
-    dir,
+    dir: dirOption,
     storePathCommitLog,
     topic: text('topic', 'only this topic'),
     key: text('key', 'only messages with this key or unique id'),
@@ -79,9 +79,9 @@ const dumpVerb = verb('store', 'dump', {
   },
 })
 
-const rebuild = verb('store', 'rebuild', {
+const rebuildVerb = verb('store', 'rebuild', {
   about: 'rebuild the queues and the key index of a store from its log',
-  options: { dir, storePathCommitLog, messageDelayLevel },
+  options: { dir: dirOption, storePathCommitLog, messageDelayLevel },
   positional: ['dir'],
   isLocal: true,
   opens: locationOf,
@@ -113,7 +113,7 @@ const restoreVerb = verb('store', 'restore', {
   worksOffline: ({ send }) => !send,
   async run(context, input) {
     const { dir: path, rate, send, topic } = input
-    const sortedDir = context.store.segmentsAside(path)
+    const sortedDir = context.store.savedSegmentsDir(path)
     if (sortedDir !== undefined)
       context.warn(
         `A rebuild has also kept older messages in segments. ternmq store restore ${sortedDir} lists them`,
@@ -149,11 +149,11 @@ const restoreVerb = verb('store', 'restore', {
   },
 })
 
-const convert = verb('store', 'convert', {
+const convertVerb = verb('store', 'convert', {
   about:
     'copy a store that RocketMQ has written with DLedger to a new store, with topics, groups and offsets',
   options: {
-    dir,
+    dir: dirOption,
     target: required('folder', 'folder for the new store. It must not exist'),
     dledgerLog: text('folder', 'storePathDLedgerCommitLog of the broker (default: dledger-*/data in <dir>)'),
     storePathCommitLog,
@@ -183,7 +183,7 @@ const convert = verb('store', 'convert', {
   },
 })
 
-export const storeVerbs: readonly Verb[] = [check, dumpVerb, rebuild, restoreVerb, convert]
+export const storeVerbs: readonly Verb[] = [checkVerb, dumpVerb, rebuildVerb, restoreVerb, convertVerb]
 
 function delayLevelsAdvice({ assumedLevels }: RebuildReport, path: string): string[] {
   if (!assumedLevels) return []

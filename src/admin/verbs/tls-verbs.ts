@@ -2,7 +2,7 @@ import { shellWord } from '../../base/written/shell-word.ts'
 import { listOption, required, splitCommaList } from '../option.ts'
 import { done, JsonOnly, type Verb, verb } from '../verb.ts'
 
-const create = verb('tls', 'create', {
+const createVerb = verb('tls', 'create', {
   about: 'create a self-signed certificate and its key for a trial, and print the settings that use them',
   options: {
     dir: required('folder', 'folder for server.pem, server.key and ca.pem'),
@@ -34,4 +34,4 @@ const create = verb('tls', 'create', {
   },
 })
 
-export const tlsVerbs: readonly Verb[] = [create]
+export const tlsVerbs: readonly Verb[] = [createVerb]

@@ -3,7 +3,7 @@ import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicList } from '../../protocol/body/topic-list.ts'
-import { orderedCountsOf } from '../../protocol/body/topic-route-data.ts'
+import { parseOrderTopicConf } from '../../protocol/body/topic-route-data.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
@@ -55,7 +55,7 @@ import {
 } from '../topics/topic-settings.ts'
 import { putTopics } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
-import { choice, groupsOf, systemTopics } from './selection.ts'
+import { brokerOptions, groupsOf, systemTopics } from './selection.ts'
 import { checkRetriesDeleted } from './skipped-retries.ts'
 
 const QUEUE_COUNT_RANGE = { min: 1, max: 65_536 }
@@ -65,7 +65,7 @@ const createVerb = verb('topic', 'create', {
   about: 'create or change a topic',
   options: {
     topic: required('topic', 'name of the topic'),
-    ...choice,
+    ...brokerOptions,
     spread: flag(
       'put the topic on all broker groups that take topics. More queues move the keys of an existing topic',
     ),
@@ -148,7 +148,7 @@ const createManyVerb = verb('topic', 'create-many', {
       'file',
       'JSON list with the RocketMQ keys: topicName, readQueueNums, writeQueueNums, perm and more (docs/reference/files.md)',
     ),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['file'],
   mqadmin: {
@@ -201,7 +201,7 @@ function deletionText({
 
 const deleteVerb = deletion('topic', 'delete', {
   about: 'delete a topic with its messages, its route and its fixed queue list',
-  options: { topic: required('topic', 'name of the topic'), ...choice },
+  options: { topic: required('topic', 'name of the topic'), ...brokerOptions },
   positional: ['topic'],
   destroys: ({ topic }) => topic,
   effect: deletionText,
@@ -215,7 +215,7 @@ const deleteVerb = deletion('topic', 'delete', {
     const part = broker === undefined ? undefined : await topicPartOf(cluster, topic, broker)
     const before = await mapConcurrently(masters, ({ address }) => cluster.topicConfig(address, topic))
     const scoped = new ScopedCluster(context, { broker })
-    // Ask every master: the first records the deletion in the catalogue, but others may have an uncatalogued topic.
+    // Send the deletion to every master, not only the first: others may have the topic outside the catalogue.
     for (const { address } of masters)
       await scoped.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
     const running = masters.filter((_, index) => before[index])
@@ -250,7 +250,7 @@ const setPerm = verb('topic', 'perm', {
   options: {
     topic: required('topic', 'name of the topic'),
     perm: permission(PERM_HELP),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['topic', 'perm'],
   mqadmin: {
@@ -354,7 +354,7 @@ const routeVerb = verb('topic', 'route', {
   async run({ cluster }, { topic }) {
     const data = await cluster.client.admin.route(topic)
     const brokers = new Map(data.brokerDatas.map((broker) => [broker.brokerName, broker]))
-    const down = orderedCountsOf(data).flatMap(([brokerName, writeQueueNums]) =>
+    const down = parseOrderTopicConf(data).flatMap(([brokerName, writeQueueNums]) =>
       brokers.has(brokerName) ? [] : { brokerName, readQueueNums: 0, writeQueueNums, perm: Permission.WRITE },
     )
     return table(
@@ -421,7 +421,7 @@ const clustersVerb = verb('topic', 'clusters', {
   },
 })
 
-const order = deletion('topic', 'order', {
+const orderVerb = deletion('topic', 'order', {
   about: 'show or change the fixed queue list of an ordered topic',
   empty: ({ topic }) => `Topic ${topic} has no fixed queue list.`,
   options: {
@@ -476,7 +476,7 @@ const allocateVerb = verb('topic', 'allocate', {
 
 const cleanUnused = verb('topic', 'clean-unused', {
   about: 'delete the queues of topics that no longer exist',
-  options: choice,
+  options: brokerOptions,
   mqadmin: { name: 'cleanUnusedTopic', flags: { 'b,brokerAddr': 'broker', 'c,cluster': 'cluster' } },
   async run({ cluster }, input) {
     const lines: string[] = []
@@ -504,7 +504,7 @@ export const topicVerbs: readonly Verb[] = [
     routeVerb,
     statusVerb,
     clustersVerb,
-    order,
+    orderVerb,
     allocateVerb,
     cleanUnused,
   ],
@@ -530,7 +530,7 @@ async function topicNames(cluster: Cluster, name: string | undefined): Promise<r
   }
 }
 
-/** Whether an error may mean that the response exceeds a frame: TernMQ says so, and RocketMQ disconnects. */
+/** Whether an error may mean that the response was too large: TernMQ says so, but RocketMQ just disconnects. */
 function mayBeTooLarge(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
   return /the response has \d+ bytes|was lost/.test(`${error.message} ${messageOf(error.cause)}`)

@@ -4,14 +4,14 @@ import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'
 import { keeperDownProblem } from '../reports/topology-problems.ts'
 import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
-const empty = 'No running broker reports a catalogue to this user. See: ternmq broker summary'
+const NO_CATALOGUE_TEXT = 'No running broker reports a catalogue to this user. See: ternmq broker summary'
 
-const groups = verb('cluster', 'groups', {
+const groupsVerb = verb('cluster', 'groups', {
   about: 'list the broker groups of the catalogue with their leaders, also those that are down',
-  options: { cluster: choice.cluster },
-  empty,
+  options: { cluster: brokerOptions.cluster },
+  empty: NO_CATALOGUE_TEXT,
   api: { changes: false, rows: 'BrokerGroup' },
   mcp: { about: 'Broker groups with health, leader and keeper, also missing ones.', paging: 'skip' },
   run: (context, input) =>
@@ -20,7 +20,7 @@ const groups = verb('cluster', 'groups', {
         const leader = members.find(({ isLeader }) => isLeader)
         return {
           ...{ broker: name, health, state, leader: leader?.address, machine: leader?.machine },
-          ...{ members: members.length, up: upCount(members), applied: applied || undefined },
+          ...{ members: members.length, up: runningMemberCount(members), applied: applied || undefined },
           slots: slots?.owned,
           isKeeper: new JsonOnly(name === topology.overview.keeper),
           takesTopics: new JsonOnly(takesTopics),
@@ -30,10 +30,10 @@ const groups = verb('cluster', 'groups', {
     ),
 })
 
-const machines = verb('cluster', 'machines', {
+const machinesVerb = verb('cluster', 'machines', {
   about: 'list the machines of the catalogue with their brokers, also those that are down',
-  options: { cluster: choice.cluster },
-  empty,
+  options: { cluster: brokerOptions.cluster },
+  empty: NO_CATALOGUE_TEXT,
   api: { changes: false, rows: 'Machine' },
   mcp: { about: 'Machines with health and brokers, also missing ones.', paging: 'skip' },
   run: (context, input) =>
@@ -45,7 +45,7 @@ const machines = verb('cluster', 'machines', {
           health,
           state,
           members: members.length,
-          up: upCount(members),
+          up: runningMemberCount(members),
         },
         leaders: members.filter(({ isLeader }) => isLeader).length,
         brokers: members.map(memberTitle).join(', '),
@@ -54,11 +54,11 @@ const machines = verb('cluster', 'machines', {
     ),
 })
 
-const members = verb('cluster', 'members', {
+const membersVerb = verb('cluster', 'members', {
   about: 'list the members of the broker groups with their machines and applied revisions',
-  options: choice,
+  options: brokerOptions,
   empty: ({ broker }) =>
-    broker ? `No catalogue has the group ${broker}. See: ternmq cluster groups` : empty,
+    broker ? `No catalogue has the group ${broker}. See: ternmq cluster groups` : NO_CATALOGUE_TEXT,
   api: { changes: false, rows: 'BrokerGroupMember' },
   mcp: { about: 'Members of broker groups with machine and applied revision.', paging: 'skip' },
   run: (context, input) =>
@@ -72,7 +72,7 @@ const members = verb('cluster', 'members', {
     ),
 })
 
-export const topologyVerbs: readonly Verb[] = [groups, machines, members]
+export const topologyVerbs: readonly Verb[] = [groupsVerb, machinesVerb, membersVerb]
 
 async function topologyTable(
   context: VerbContext,
@@ -92,6 +92,6 @@ async function topologyTable(
   return { ...table(rows, undefined, notes.length > 0 ? notes : undefined), spare }
 }
 
-function upCount(members: readonly MemberState[]): number {
+function runningMemberCount(members: readonly MemberState[]): number {
   return members.filter(({ health }) => health === 'up').length
 }

@@ -12,7 +12,7 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import { readersIfTopicExists } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { findByLogOffset } from '../messages/message-lookup.ts'
-import { listedRows } from '../messages/message-text.ts'
+import { listRowFormatter } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -33,7 +33,7 @@ const listParkedVerb = verb('transaction', 'parked', {
   },
   async run(context, { group, max }) {
     const rows = new Map<string, Row>()
-    const rowOf = listedRows(context)
+    const rowOf = listRowFormatter(context)
     const decoded = new DecodedRows(context)
     for await (const found of parkedMessages(context)) {
       const { properties, storeHost: host, commitLogOffset } = found.message
@@ -102,7 +102,7 @@ function offsetIdOf(id: string): OffsetMessageId {
   }
 }
 
-/** Yields the parked transactional messages of all brokers. Empty if no broker has ever parked one. */
+/** Yields the transactional messages that brokers gave up on (parked) after too many status checks. */
 async function* parkedMessages({ cluster, signal }: VerbContext): AsyncGenerator<FoundMessage> {
   for (const reader of await readersIfTopicExists(cluster, PARKED_TOPIC, { from: 'begin' })) {
     for (let messages = await reader.next(); messages.length > 0; messages = await reader.next()) {

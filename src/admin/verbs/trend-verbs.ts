@@ -1,15 +1,15 @@
 import { MqError } from '../../base/errors.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { required } from '../option.ts'
-import { trendOutput, trendRange, trendsAt, trendTexts } from '../reports/trend-output.ts'
+import { trendOutput, trendRangeOption, trendsAt, trendTexts } from '../reports/trend-output.ts'
 import { type Verb, verb } from '../verb.ts'
 import { newestFirst } from '../verb-specs.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const brokerHistoryVerb = verb('broker', 'history', {
   about: 'show the past rates, lag, size and disk usage of brokers, and when a disk will be full',
   ...trendTexts,
-  options: { range: trendRange, ...choice },
+  options: { range: trendRangeOption, ...brokerOptions },
   api: { changes: false, rows: 'HistoryStep', record: 'Forecast' },
   mcp: {
     about: 'Past rates, lag and disk usage, newest first, and when a disk is full.',
@@ -26,7 +26,7 @@ const topicHistoryVerb = verb('topic', 'history', {
   about: 'show the past rates and size of a topic, and the lag of its groups',
   ...trendTexts,
   positional: ['topic'],
-  options: { topic: required('topic', 'name of the topic'), range: trendRange, ...choice },
+  options: { topic: required('topic', 'name of the topic'), range: trendRangeOption, ...brokerOptions },
   api: { changes: false, rows: 'HistoryStep', record: 'Forecast' },
   mcp: { about: 'Past rates, lag and size of one topic, newest first.', paging: 'skip', rank: newestFirst },
   async run(context, { range, topic, ...chosen }) {
@@ -41,7 +41,7 @@ const groupHistoryVerb = verb('group', 'history', {
   about: 'show the past rates and lag of a group, and when its backlog will be gone',
   ...trendTexts,
   positional: ['group'],
-  options: { group: required('group', 'name of the group'), range: trendRange, ...choice },
+  options: { group: required('group', 'name of the group'), range: trendRangeOption, ...brokerOptions },
   api: { changes: false, rows: 'HistoryStep', record: 'Forecast' },
   mcp: {
     about: 'Past rates and lag of one group, newest first, and when its backlog is gone.',

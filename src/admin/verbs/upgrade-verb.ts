@@ -19,7 +19,7 @@ import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/leve
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../topology/replication/group-upgrade.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { resolveVerbs } from './resolve-verb.ts'
-import { choice } from './selection.ts'
+import { brokerOptions } from './selection.ts'
 
 const IRREVERSIBLE_WARNING =
   'This ends the way back: an upgraded group refuses replicas that run an older TernMQ or RocketMQ, and may write data that they cannot read.'
@@ -27,7 +27,7 @@ const IRREVERSIBLE_WARNING =
 const PROMPT_LINES_MAX = 6
 
 const options = {
-  ...choice,
+  ...brokerOptions,
   dryRun: flag('only check the replicas, and show what differs and what would change'),
   ignoreAbsent: flag('treat former slaves and masters that are not connected as removed'),
   keeper: text(
@@ -217,7 +217,7 @@ function queueChangeLines(plans: readonly UpgradePlan[]): string[] {
   return lines.length === 0 ? [] : ['With the upgrade, the rules of these queues change:', ...lines]
 }
 
-/** Describes the stored topic settings that the upgrade activates. Topics that lose the most messages come first. */
+/** Describes the topic retention settings that take effect with the upgrade, the largest message losses first. */
 function retentionChangeLines(plans: readonly UpgradePlan[]): string[] {
   const rankOf = ({ deletedCount }: RetentionChange): number => deletedCount ?? Number.MAX_SAFE_INTEGER
   const lines = plans

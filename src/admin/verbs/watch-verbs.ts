@@ -7,7 +7,7 @@ import { mapConcurrently } from '../cluster/many-requests.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
 import {
   findBlockedQueues,
-  isReached,
+  hasReachedTransaction,
   LONG_TRANSACTION_MS,
   warnOfBlockedQueues,
 } from '../groups/blocked-queues.ts'
@@ -123,7 +123,7 @@ function blockedQueueWatcher(context: VerbContext, readers: readonly QueueReader
       throw error
     })
     const holds = found
-      .filter(isReached)
+      .filter(hasReachedTransaction)
       .filter(({ ageMs, offset, place }) => ageMs >= LONG_TRANSACTION_MS && warnedAt.get(place) !== offset)
     for (const { offset, place } of holds) warnedAt.set(place, offset)
     warnOfBlockedQueues(context, holds, 'Later messages are printed after its end.')

@@ -5,23 +5,23 @@ import type { BodyRight, Right, RightsRequest } from './rights.ts'
 export type AuditRule =
   /** Every request gets an audit log entry. */
   | 'changes'
-  /** The request is audited only if the response contains a secret. */
+  /** The request gets an audit log entry only if its response contains a secret. */
   | 'secrets'
-  /** The request reads message bodies without consuming them. The audit log counts repeats. */
+  /** The request reads message bodies without consuming them. Its repeats are merged into one audit log entry. */
   | 'reads'
-  /** Normal traffic of applications and brokers. Audited like `reads` only if a tool sends it. */
+  /** A normal client or broker request. It is audited, with repeats merged, only if an admin tool sends it. */
   | 'ofTools'
-  /** A lookup that tools send before a change or read, stopping if it is refused. Only a refusal is audited. */
+  /** A lookup that tools send before the real request. Audited only if denied, as the tool then stops there. */
   | 'lookups'
   | 'none'
 
 /** What a slave does with a request. */
 export type SlaveRule =
-  /** A slave refuses the request as busy, because it appends to the log. That includes pops. */
+  /** A slave refuses the request as busy, because the request appends to the log, as sends and pops do. */
   | 'write'
   /** A slave refuses the request as busy unless `slaveReadEnable` is on. */
   | 'read'
-  /** A slave refuses it as busy until it has copied the tables, because a group without an offset starts over. */
+  /** A slave refuses the request as busy until it has the master's offsets, or consumers would start over. */
   | 'copied'
   /** A slave refuses the request and returns the master's address. */
   | 'change'
@@ -32,11 +32,11 @@ export type SlaveRule =
 export type MemberRule =
   /** The request is about the member itself, which responds in any Raft role. */
   | 'own'
-  /** The leader responds after the message is committed. */
+  /** A send: the Raft leader responds after the message is committed. */
   | 'send'
-  /** The leader returns committed messages only. */
+  /** A read: the Raft leader returns committed messages only. */
   | 'poll'
-  /** The response can come at any time, and reports changes to metadata tables. */
+  /** A pop: the response may come after a long poll, and reports changes to metadata tables. */
   | 'pop'
   /** The response reports a metadata table or a change to one, so it waits for the Raft commit. */
   | 'table'
@@ -45,15 +45,14 @@ export type MemberRule =
 export interface RequestDeclaration {
   readonly right: Right | BodyRight
   /**
-   * Returns the log offset of the message that the request reads or copies. It is refused if the user may not read the
-   * message's original.
+   * Returns the log offset of the message that the request reads or copies, to check the user's access to its original.
    */
   readonly readsRecord?: (request: RightsRequest) => number
   /** The request field that names the user to act as. Only a super user may act as a super user. */
   readonly actsAs?: string
   /** Whether only brokers and super users may send it. Default: false. */
   readonly needsSuper?: boolean
-  /** Whether a broker that still waits for the catalogue handles the request. Default: only cluster queries. */
+  /** Whether a broker handles the request while it still waits for the catalogue. Default: only cluster queries. */
   readonly passesGate?: boolean
   /** For catalogue requests: whether a broker without users accepts them only from localhost. Default: false. */
   readonly isLocalOnly?: boolean
@@ -85,10 +84,10 @@ export const asQuery: Declare = declarerFor('none', 'own')
 /** Declares a request that changes data which slaves replicate from their master. */
 export const asChange: Declare = declarerFor('changes', 'change')
 
-/** Declares a request that changes a server's own settings or files, or whose handler knows what is replicated. */
+/** Declares a change that slaves accept too: of a server's own settings or files, or one that the handler checks. */
 export const asLocalChange: Declare = declarerFor('changes', 'own')
 
-/** Declares a request that changes a broker's role in its group. It may be needed to recover the catalogue. */
+/** Declares a request that changes a broker's role. It is handled without a catalogue, as recovery may need it. */
 export const asRecovery: Declare = (right, differences) =>
   asLocalChange(right, { passesGate: true, ...differences })
 

@@ -28,7 +28,7 @@ export interface BodyRight {
   readonly ofBody: (body: Buffer) => Steps<readonly Access[]>
 }
 
-/** For requests from brokers to clients, which clients must not send. */
+/** A permission rule that denies everyone. It is for requests that only brokers send to clients. */
 export const forbidden: Right = () => undefined
 
 export const anyUser: Right = () => []
@@ -72,7 +72,7 @@ export function onConsumed(...anyOf: Action[]): Right {
   }
 }
 
-/** Also checks `consumerGroup` if present. Tools send it for pop retry topics, whose names do not show the group. */
+/** Requires a permission on the topic, and on `consumerGroup` if given, as tools do for a pop retry topic. */
 export function onTopicOrConsumed(...anyOf: Action[]): Right {
   const [alone, ofGroup] = [onTopic('topic', ...anyOf), onConsumed(...anyOf)]
   return (request) => (request.field('consumerGroup') ? ofGroup : alone)(request)
@@ -95,7 +95,7 @@ export function ifPresent(field: string, right: Right): Right {
   return (request) => (request.field(field) ? right(request) : [])
 }
 
-/** Requires `right` if the field names one topic or group, and `toAll` if the field is absent. */
+/** Requires `right` if the request's field names one topic or group, and `toAll` if the request covers all. */
 export function oneOrAll(field: string, right: Right, toAll = onCluster('Get')): Right {
   return (request) => (request.field(field) ? right : toAll)(request)
 }
@@ -128,7 +128,7 @@ export function offsetField(name: string): (request: RightsRequest) => number {
   }
 }
 
-/** Permission to send a message back for retry: the group must be able to read its topic, or own that retry topic. */
+/** The permission to send a message back for retry: the group may read its topic, or it is the group's retry topic. */
 export const toSendBack: Right = (request) => {
   const groupName = request.field('group')
   if (groupName === undefined) return undefined
@@ -138,20 +138,20 @@ export const toSendBack: Right = (request) => {
 
 const [SENDS, RETRIES] = [['Pub'], ['Sub']] as const
 
-/** Permission to send. As in `SendFields`, the short name of the topic field takes priority. */
+/** The permission to send to a topic. The compact header field `b` overrides `topic`, as in the send handler. */
 export const toSend: Right = (request) => {
   const name = request.field('b') ?? request.field('topic')
   return name === undefined ? undefined : [topicAccess(name, isRetryTopic(name) ? RETRIES : SENDS)]
 }
 
-const toNamedTopic = ifPresent('topic', onTopic('topic', 'Pub'))
+const toSendToNamedTopic = ifPresent('topic', onTopic('topic', 'Pub'))
 
 /**
- * Permission to end a transaction. After a check, Java clients name the half-message topic, so only the stored
- * message's topic counts.
+ * The permission to commit or roll back a transaction: Pub on the stored message's topic. The request's topic is
+ * ignored if it is the half-message topic, which Java clients send.
  */
 export const toEndTransaction: Right = both(
-  (request) => (request.field('topic') === SystemTopic.TRANS_HALF ? [] : toNamedTopic(request)),
+  (request) => (request.field('topic') === SystemTopic.TRANS_HALF ? [] : toSendToNamedTopic(request)),
   onRecord(offsetField('commitLogOffset'), 'Pub'),
 )
 
@@ -162,4 +162,4 @@ export const toSeeRoute: Right = (request) => {
   return name === SystemTopic.AUTO_CREATE ? [] : [topicAccess(name, ['Pub', 'Sub', 'Get'])]
 }
 
-export const READS = ['Get', 'Sub'] as const
+export const READ_ACTIONS = ['Get', 'Sub'] as const

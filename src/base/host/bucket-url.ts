@@ -25,7 +25,7 @@ export function parseBucketUrl(text: string, name: string): BucketLocation {
       throw refuse('must have an absolute path, with three slashes: file:///folder')
     return { scheme: 'file', path: folderOf(path, name) }
   }
-  if (/[:@]/.test(host) && text.includes('@')) throw refuse(NO_PASSWORD)
+  if (/[:@]/.test(host) && text.includes('@')) throw refuse(NO_PASSWORD_TEXT)
   if (!/^[a-z\d][\w.-]{0,254}$/i.test(host))
     throw refuse(
       'must have a bucket name after s3://. The address of a server belongs in tieredStoreEndpoint',
@@ -42,11 +42,12 @@ function folderOf(path: string, name: string): string {
   }
 }
 
-const NO_PASSWORD = 'must not contain a user or password. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
+const NO_PASSWORD_TEXT =
+  'must not contain a user or password. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
 
 /** Parses an S3 endpoint. @throws MqError badSetting, which omits the URL because it may contain a password */
 export function endpointUrlOf(text: string, name: string): URL {
-  if (text.includes('@')) throw new MqError('badSetting', `${name} ${NO_PASSWORD}`)
+  if (text.includes('@')) throw new MqError('badSetting', `${name} ${NO_PASSWORD_TEXT}`)
   if (!/^https?:\/\/[^?#%]+$/i.test(text.trim()) || !URL.canParse(text))
     throw new MqError('badSetting', `${name} must be https://host[:port] or http://host[:port]`)
   return new URL(text)

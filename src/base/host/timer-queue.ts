@@ -8,7 +8,7 @@ interface Waiting {
 
 /** Pending timers, ordered by time, then by registration. */
 export class TimerQueue {
-  /** Latest first, so that the next timer is at the end. */
+  /** The pending timers, latest first, so that the next one is at the end. */
   readonly #timers: Waiting[] = []
   #sequence = 0
 
@@ -22,7 +22,7 @@ export class TimerQueue {
     return this.#timers.at(-1)?.atMs ?? Number.POSITIVE_INFINITY
   }
 
-  /** Increases with each timer that is added. Separates existing timers from later ones. */
+  /** Number of timers added so far. A caller passes it to `takeDueCallback` to exclude timers that are added later. */
   get sequence(): number {
     return this.#sequence
   }

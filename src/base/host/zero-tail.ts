@@ -6,7 +6,7 @@ const PART_BYTES = 256 * 1024
 /** Alignment of reads that bypass the page cache: the largest block size of common devices and file systems. */
 export const BLOCK_BYTES = 4096
 
-/** TypeScript declares this only with its DOM library. */
+/** The part of the WebAssembly API that is used here. TypeScript declares it only in its DOM library. */
 declare const WebAssembly: {
   readonly Memory: new (pages: { initial: number; maximum: number }) => { readonly buffer: ArrayBuffer }
 }
@@ -82,7 +82,7 @@ export function alignedBuffer(): Buffer {
   return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer)
 }
 
-/** Zeroes and returns the start of a direct read's buffer. btrfs uses the page cache if it is not paged in. */
+/** Zeroes and returns a buffer's start, to page it in. Otherwise btrfs serves a direct read from the cache. */
 export function prefaulted(buffer: Buffer, bytes: number): Buffer {
   return buffer.subarray(0, bytes).fill(0)
 }

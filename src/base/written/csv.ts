@@ -35,7 +35,7 @@ export class CsvReader {
   #header: CsvRow | undefined
   /** Whether the header has spaces around its names. If so, spaces around all cells are ignored. */
   #isPadded = false
-  #open: OpenRow | undefined
+  #openRow: OpenRow | undefined
   #titleLine: number | undefined
 
   /** @param missingHeader message for a file without a header */
@@ -51,7 +51,7 @@ export class CsvReader {
 
   /** First line of a row that is not complete yet. */
   get openLine(): number | undefined {
-    return this.#open?.line
+    return this.#openRow?.line
   }
 
   /**
@@ -73,7 +73,7 @@ export class CsvReader {
 
   /** @throws LineError if the file is not complete */
   end(): void {
-    if (this.#open) throw new LineError(this.#open.line, 'a quote is not closed')
+    if (this.#openRow) throw new LineError(this.#openRow.line, 'a quote is not closed')
     if (!this.#header && this.#titleLine !== undefined)
       throw new LineError(this.#titleLine, this.#missingHeader)
   }
@@ -101,15 +101,15 @@ export class CsvReader {
   }
 
   #split({ number, text }: Line): CsvRow | undefined {
-    const row = this.#open ?? { line: number, cells: [], quoted: '' }
+    const row = this.#openRow ?? { line: number, cells: [], quoted: '' }
     for (let at = 0; at <= text.length; at++) {
-      const quoteAt = this.#open ? at - 1 : afterSpaces(text, at)
+      const quoteAt = this.#openRow ? at - 1 : afterSpaces(text, at)
       at =
-        this.#open || text[quoteAt] === '"'
+        this.#openRow || text[quoteAt] === '"'
           ? this.#readQuoted(row, text, quoteAt + 1)
           : this.#readPlain(row, text, at)
     }
-    return this.#open ? undefined : row
+    return this.#openRow ? undefined : row
   }
 
   /** @returns where the cell ends */
@@ -127,7 +127,7 @@ export class CsvReader {
     while (close >= 0 && text[close + 1] === '"') close = text.indexOf('"', close + 2)
     row.quoted += close < 0 ? `${text.slice(from)}\n` : text.slice(from, close)
     if (row.quoted.length > USER_FILE_BYTES_MAX) throw new LineError(row.line, 'a quote is not closed')
-    this.#open = close < 0 ? row : undefined
+    this.#openRow = close < 0 ? row : undefined
     if (close < 0) return text.length
     row.cells.push(row.quoted.replaceAll('""', '"'))
     row.quoted = ''

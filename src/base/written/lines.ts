@@ -61,9 +61,9 @@ class LineSplitter {
   readonly #decoder: TextDecoder
   /** Strict decoder, to distinguish invalid bytes from a real U+FFFD in the file. Undefined after invalid bytes. */
   #strict: TextDecoder | undefined
-  #rest = ''
-  #count = 0
-  #isAfterReturn = false
+  #partialLine = ''
+  #lineCount = 0
+  #endsWithCr = false
 
   constructor(encoding: string) {
     this.#decoder = new TextDecoder(encoding)
@@ -71,18 +71,21 @@ class LineSplitter {
   }
 
   add(part: Buffer, isLast = false): Line[] {
-    if (this.#rest.length > USER_FILE_BYTES_MAX)
-      throw new LineError(this.#count + 1, `the line is longer than ${USER_FILE_BYTES_MAX / 1024 / 1024} MiB`)
+    if (this.#partialLine.length > USER_FILE_BYTES_MAX)
+      throw new LineError(
+        this.#lineCount + 1,
+        `the line is longer than ${USER_FILE_BYTES_MAX / 1024 / 1024} MiB`,
+      )
     const text = this.#decode(part, !isLast)
     const [first = '', ...others] = withPlainLineEnds(
-      this.#isAfterReturn ? text.replace(/^\n/, '') : text,
+      this.#endsWithCr ? text.replace(/^\n/, '') : text,
     ).split('\n')
-    if (text !== '') this.#isAfterReturn = text.endsWith('\r')
-    const texts = [this.#rest + first, ...others]
+    if (text !== '') this.#endsWithCr = text.endsWith('\r')
+    const texts = [this.#partialLine + first, ...others]
     if (isLast && texts.at(-1)?.endsWith(END_OF_FILE)) texts.push((texts.pop() ?? '').slice(0, -1))
-    if (!isLast || texts.at(-1) === '') this.#rest = texts.pop() ?? ''
+    if (!isLast || texts.at(-1) === '') this.#partialLine = texts.pop() ?? ''
     return texts.map((each) => ({
-      number: ++this.#count,
+      number: ++this.#lineCount,
       text: each.replace(BYTE_ORDER_MARKS, ''),
       problem: this.#problemOf(each),
     }))
@@ -98,7 +101,7 @@ class LineSplitter {
   }
 
   #problemOf(text: string): string | undefined {
-    if (this.#count === 1 && SPREADSHEETS.some((start) => text.startsWith(start)))
+    if (this.#lineCount === 1 && SPREADSHEETS.some((start) => text.startsWith(start)))
       return 'this is not text, but a spreadsheet or an archive. Save it as CSV'
     if (text.includes('\0')) return NOT_TEXT
     return !this.#strict && text.includes(REPLACEMENT_CHAR) ? SAVE_AS_UTF8 : undefined

@@ -20,24 +20,24 @@ export function plainPath(text: string): string {
 
 type Rule = readonly [pattern: RegExp, reason: string]
 
-const COMMENT = 'comments must be on their own line'
-const VARIABLE = 'variables are not replaced. Write the value'
-const PLACEHOLDER = 'placeholders are not replaced. Write the value'
+const COMMENT_HINT = 'comments must be on their own line'
+const VARIABLE_HINT = 'variables are not replaced. Write the value'
+const PLACEHOLDER_HINT = 'placeholders are not replaced. Write the value'
 
-const rules: readonly Rule[] = [
+const mistakeRules: readonly Rule[] = [
   [new RegExp(REPLACEMENT_CHAR), SAVE_AS_UTF8],
-  [/(^|\s)#/, COMMENT],
-  [/\$[{(A-Za-z_]/, VARIABLE],
+  [/(^|\s)#/, COMMENT_HINT],
+  [/\$[{(A-Za-z_]/, VARIABLE_HINT],
   [/^(null|undefined)$/i, 'this looks like a missing value. Remove the setting'],
-  [/\{\{|\}\}|^<.*>$/, PLACEHOLDER],
+  [/\{\{|\}\}|^<.*>$/, PLACEHOLDER_HINT],
 ]
 
 /** Extra patterns of likely mistakes in paths. They are needed because any text is a valid path. */
 const pathRules: readonly Rule[] = [
-  [/%[A-Za-z]\w*%/, VARIABLE],
-  [/<[\w -]+>|@[\w.-]+@|^\[.*\]$/, PLACEHOLDER],
+  [/%[A-Za-z]\w*%/, VARIABLE_HINT],
+  [/<[\w -]+>|@[\w.-]+@|^\[.*\]$/, PLACEHOLDER_HINT],
   [/[\u200B-\u200D\u2060\uFEFF]/, 'it contains an invisible character. Type it again'],
-  [/\s(\/\/|;|--|\/\*)/, COMMENT],
+  [/\s(\/\/|;|--|\/\*)/, COMMENT_HINT],
   [new RegExp(ODD_QUOTES.source), 'these are typographic quotes. Write the path without them'],
   [/^["']|["']$/, 'quotes must be around the whole value'],
   [/^~(\/|$)/, '~ is replaced by shells only. Write the whole path'],
@@ -55,7 +55,7 @@ const driveRule: Rule = [/^[A-Za-z]:([\\/]|$)/, 'drives exist on Windows only']
  */
 export function likelyMistakeOf(text: string, isPath: boolean, isWindows: boolean): string | undefined {
   const more = isPath ? [...pathRules, ...(isWindows ? [] : [driveRule])] : []
-  const [, reason] = [...rules, ...more].find(([pattern]) => pattern.test(text)) ?? []
+  const [, reason] = [...mistakeRules, ...more].find(([pattern]) => pattern.test(text)) ?? []
   return reason
 }
 

@@ -9,7 +9,7 @@ const ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\
 /** Quotes a text as one shell word on one line. Control characters need `$'...'`, as in bash and zsh. */
 export function shellWord(text: string): string {
   if (NON_PRINTING.test(text)) return `$'${Array.from(text, escaped).join('')}'`
-  // fish reads a backslash inside of single quotes as an escape
+  // Escape backslashes too, because the fish shell interprets them inside single quotes.
   return PLAIN.test(text) ? text : `'${text.replace(/['\\]/g, "'\\$&'")}'`
 }
 

@@ -15,7 +15,7 @@ const NEEDED_INVISIBLES = [
   String.raw`\ufe0f(?=\u20e3)`,
   String.raw`(?<=\p{sc=Mong})(?<!\p{DI})\u180e`,
   String.raw`(?<=(?!\p{DI})[${JOINING_SCRIPTS.replace(/(\w+) ?/g, '\\p{sc=$1}')}](?:(?!\p{DI})\p{M}){0,3})[\u200c\u200d]`,
-  // Number and verse signs, which are format characters but visible.
+  // Arabic and similar number and verse signs, which Unicode classes as format characters but which are visible.
   String.raw`[\u0600-\u0605\u06dd\u070f\u0890\u0891\u08e2\u{110bd}\u{110cd}]`,
 ]
 

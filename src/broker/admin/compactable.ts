@@ -5,8 +5,8 @@ import { retentionRuleOf } from '../retention/retention-rule.ts'
 type Settings = ReadonlyMap<string, string>
 
 /**
- * Refuses to compact a topic with messages in the bucket, which is never compacted. The check misses running uploads
- * and broker groups that are down; the compactor keeps tombstones for those. See `Definitions.checkOtherHistory`.
+ * Refuses to compact a topic with messages in the bucket, where nothing is compacted. The check misses running uploads
+ * and broker groups that are down; the compactor keeps tombstones for those.
  * @throws MqError invalidParameter if a change enables compaction and this broker group has such messages
  */
 export function checkCompactable(broker: Broker, topic: string, before: Settings, next: Settings): void {

@@ -33,7 +33,7 @@ interface Broker {
   readonly topics: TopicTable
 }
 
-/** A pending change; undefined if already done. Only a catalogue change resolves to the affected broker groups. */
+/** A topic or group change in progress; undefined if done. A catalogue change yields the affected broker groups. */
 export type PendingChange = Promise<ChangedGroups | undefined> | undefined
 
 /**
@@ -43,11 +43,11 @@ export type PendingChange = Promise<ChangedGroups | undefined> | undefined
 export class Definitions {
   /** Lists the topics whose clients depend on this broker group's queue numbering, by the names those clients use. */
   pinnedTopics: () => Promise<string[]> = async () => []
-  /** The user-facing name for the clients that depend on fixed queue numbers. */
+  /** What errors call the clients that need fixed partition numbers, such as Kafka's. */
   pinningClients = 'clients'
   /** The broker groups that clients with fixed queue numbers see as one cluster. */
   pinningGroups: () => readonly string[] = () => []
-  /** Runs `checkCompactable` at the other `pinningGroups` before a topic becomes compacted. Rejects if one refuses. */
+  /** Asks the other broker groups whether a topic may become compacted. Rejects if one has it in a bucket. */
   checkOtherHistory: (topic: string) => Promise<void> = async () => undefined
   readonly #broker: Broker
   #shared: SharedDefinitions | undefined

@@ -10,10 +10,10 @@ export interface DeletionPlanParts extends AbandonedParts {
 
 /** What one request deletes permanently. A Raft group commits the whole plan before the leader executes it. */
 export class DeletionPlan {
-  /** The retry owners (a consumer group, or group and topic) whose existing retries a deletion mark will hide. */
+  /** The consumer groups (for pops: group and topic) whose existing retry messages are to be marked as deleted. */
   readonly marked: RetryOwner[] = []
   readonly topics: string[] = []
-  /** Retry topics shared with other groups that have read them to the end. They stay if a new message arrives. */
+  /** Retry topics to delete that other groups share but have fully read. One stays if it gets a new message first. */
   readonly sharedRetryTopics: string[] = []
   /** Retry topics that other groups still need. Deletion marks hide the deleted group's records in them. */
   readonly keptRetryTopics: string[] = []
@@ -29,7 +29,7 @@ export class DeletionPlan {
     const [owner] = possibleOwnersOf(topic)
     if (owner && owner.topic === undefined) {
       const marks = new DeletionMarks(store)
-      // Delayed retries can still be waiting for a retry topic that was deleted because it was empty.
+      // Mark the retries as deleted even without a retry topic: an empty one may be gone while delayed retries wait.
       if (topics.get(topic) || marks.ofTopic(topic) > marks.ofGroup(owner.group)) this.marked.push(owner)
     }
     if (owner && topics.get(topic)) this.#addRetryTopic(topic, owner)

@@ -22,7 +22,7 @@ import type { QueueMappings } from '../topics/static/queue-mappings.ts'
 import { DeletionPlan, type DeletionPlanParts, mayHaveRetries } from './deletion-plan.ts'
 import { AbandonedTopics } from './leftovers/abandoned-topics.ts'
 
-/** Delay before a topic that survived its deletion is registered again, because tools then delete its route. */
+/** Delay before a topic that survived its deletion is registered again. Tools delete its route in the meantime. */
 const ROUTE_AFTER_MS = 5000
 
 /** A bulk deletion yields to the event loop after this many topic and queue folders, with one sync for them all. */
@@ -60,7 +60,7 @@ export class Deletions implements BrokerFeature {
     this.finishAnnounced()
   }
 
-  /** The tables and features to notify of deletions. A set, because a feature can be its own table. */
+  /** The tables and features to notify of deletions. A set avoids notifying an object twice if it is both. */
   get #listeners(): ReadonlySet<DeletionListener> {
     return new Set([...this.#broker.metadata.tables, ...this.#broker.features])
   }
@@ -108,7 +108,7 @@ export class Deletions implements BrokerFeature {
     if (!this.#broker.store.isOpen) throw shuttingDown()
   }
 
-  /** Like `deleteTopicSafely` for each name, in time slices. Each name is read in the turn that starts deleting it. */
+  /** Deletes many topics in time slices. Reads each name from `names` only in the turn that begins its deletion. */
   async deleteTopics(names: Iterable<string>): Promise<void> {
     const { host, offsets, store, topics } = this.#broker
     const slices = new WorkSlices(host.clock)
@@ -180,7 +180,7 @@ export class Deletions implements BrokerFeature {
         !plan.marked.slice(markedFrom).some(({ topic }) => topic === poppedTopicOf(group, name))
       if (isOffsetsToo) this.invalidatePopRecords(group, offsets.topicsOf(group).filter(isUnmarked))
     }
-    // Do this before deleting the offsets, because only they show which topics the group has popped from.
+    // Announce the deletion before the offsets go, because only they show which topics the group has popped from.
     const announced = plan.marked.length > 0 ? this.#announceAndExecute(plan) : undefined
     if (announced) for (const owner of plan.marked) inFlight.drop(owner)
     const finished = dropsRetries ? [] : names.flatMap((group) => this.abandoned.drainedRetryTopicsOf(group))
@@ -275,7 +275,7 @@ export class Deletions implements BrokerFeature {
       if (offsets.find(owner.group, owner.topic ?? retryTopicOf(owner.group))) inFlight.drop(owner)
   }
 
-  /** Writes deletion marks. They reach the replicas the same way as topic deletions. */
+  /** Writes the marks that hide older messages of deleted topics or groups. They replicate like topic deletions. */
   #writeMarks(names: readonly string[]): void {
     this.#broker.topics.deleteAll(names)
     for (const name of names) this.#broker.announcedDeletions.delete(name)

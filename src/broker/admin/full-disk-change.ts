@@ -2,7 +2,7 @@ import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { deletesForSpace, reservedMsOf } from '../../store/retention/retention-plan.ts'
 
-/** Returns the dry-run fields of an upgrade. Empty unless the new level stops a full disk from deleting messages. */
+/** Returns the warning fields for an upgrade's dry run, if the new level stops a full disk from deleting messages. */
 export function fullDiskChange(store: MessageStore, level: number): Record<string, string> {
   const changes =
     store.deletesForSpace && !deletesForSpace(store.settings.retention, { ...FIRST_LEVEL, level })
@@ -18,7 +18,7 @@ function hasDeletedEarly(store: MessageStore): boolean {
   const { expiredEnd, log, segments, settings } = store
   if (expiredEnd === 0) return false
   const isSorted = expiredEnd < log.minOffset
-  // Segments omit deleted records, which may have been older, so the estimate counts only on a full disk.
+  // With segments, the oldest kept record can look too young, so trust the estimate only on a full disk.
   if (isSorted && store.diskUsedRatio() <= settings.retention.maxUsedRatio) return false
   let firstMs = store.storedMsAt(log.minOffset) ?? store.lastStoreTimestampMs
   for (const { named } of isSorted ? segments.all : [])

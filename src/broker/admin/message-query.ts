@@ -47,7 +47,7 @@ interface KeyQuery {
   readonly isHidden?: (record: Buffer) => boolean
   /** Whether to also find messages below their queue's start offset. Never set it for results that a client gets. */
   readonly includesDeleted?: boolean
-  /** If set, the segment search has a budget, and calls this when it ends early. See `querySegments`. */
+  /** If set, the search in segments is limited in cost, and calls this if it ends before it is complete. */
   readonly onIncomplete?: QueryBudget['onIncomplete']
 }
 
@@ -84,7 +84,7 @@ export class MessageQuery {
       : undefined
   }
 
-  /** Like `at`, but finds only the log's last record, even if it is below its queue's start offset. */
+  /** Returns the log's last record if it begins at this offset, even if its queue counts it as deleted. */
   lastAt(physicalOffset: number): Buffer | undefined {
     const { end, files } = this.#store.log
     const record = this.at(physicalOffset, true)
@@ -155,7 +155,7 @@ export class MessageQuery {
     const { clock, index, search, segments, tier } = this.#store
     if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     if (countMax === 0) return []
-    // Skip positions that may be in the bucket: the segment search finds those, within its budget.
+    // Skip positions that may be in the bucket. The search of the segments finds those, and limits its requests.
     const mayBeRemote = (position: number): boolean => tier !== undefined && search.hasLeftLog(position)
     const storedMsAt = async (physicalOffset: number): Promise<number | undefined> =>
       mayBeRemote(physicalOffset) ? undefined : search.storedMs(physicalOffset)

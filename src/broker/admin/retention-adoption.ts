@@ -17,7 +17,7 @@ import { shuttingDown } from '../shutting-down.ts'
 const PAGE_TOPICS = 1000
 const PAGE_MS = 500
 
-/** Time limit for counting the messages that one topic would lose. */
+/** Time limit for counting the messages that a topic would lose if its old retention settings took full effect. */
 const COUNT_MS = 1500
 
 /** Lists the retention settings stored by older releases, and adopts them: gives them effect for all protocols. */
@@ -72,7 +72,7 @@ export class RetentionAdoption {
       )
   }
 
-  /** Adopts all settings durably. Raise the level only afterwards, or a crash could leave the shorter retention. */
+  /** Gives old retention settings full effect, durably. Call it before raising the feature level, for crash safety. */
   async adoptAll(): Promise<void> {
     const { host, topicRetention } = this.#broker
     const { rules } = this.#broker.retention

@@ -1,4 +1,4 @@
-import { tierPairsOf } from '../../protocol/body/tier-reports.ts'
+import { tierInfoEntries } from '../../protocol/body/tier-reports.ts'
 import { BROKER_VERSION, versionName } from '../../protocol/frame/client-version.ts'
 import type { UnreadableQueues } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -28,8 +28,8 @@ const THREAD_POOLS: readonly (readonly [string, number])[] = [
 export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, string> {
   return new Map<string, string>([
     ...identityInfo(broker),
-    ...putInfo(broker),
-    ...getInfo(broker),
+    ...sendStatsInfo(broker),
+    ...fetchStatsInfo(broker),
     ...dailyTotalsInfo(broker),
     ...commitLogInfo(broker),
     ...diskInfo(broker),
@@ -74,7 +74,7 @@ function identityInfo(broker: Broker): InfoPairs {
 }
 
 /** Statistics of stored messages. A slave counts what it has replicated, as in RocketMQ. */
-function putInfo({ counters, role, stats: { putLatency }, store: { copied } }: Broker): InfoPairs {
+function sendStatsInfo({ counters, role, stats: { putLatency }, store: { copied } }: Broker): InfoPairs {
   const { putFailed } = counters
   const { isSlave } = role
   const [put, putRecordBytes] = isSlave
@@ -93,7 +93,7 @@ function putInfo({ counters, role, stats: { putLatency }, store: { copied } }: B
   ]
 }
 
-function getInfo({ counters }: Broker): InfoPairs {
+function fetchStatsInfo({ counters }: Broker): InfoPairs {
   const rates = (counter: RatedCounter): number[] => counters.rates(counter)
   const missed = rates('pullsMissed')
   const all = rates('pullsFound').map((found, index) => found + (missed[index] ?? 0))
@@ -182,7 +182,7 @@ function untraceableRetries({ untraceable }: Broker['retryOwners']): InfoPairs {
   ]
 }
 
-/** Reports the expired offset if segments can have messages from before `commitLogMinOffset`. Not in RocketMQ. */
+/** Reports up to which offset the log has expired, as segments can keep older messages. Not in RocketMQ. */
 function expiredOffsetInfo(store: MessageStore): InfoPairs {
   return usesSegments(store) ? [['commitLogExpiredOffset', String(store.expiredEnd)]] : []
 }
@@ -238,7 +238,7 @@ function tierInfo({ store, tiering }: Broker): InfoPairs {
   if (!tiering) return []
   const { faults, requests, ...status } = tiering.status()
   const { cleanForciblyRatio, maxUsedRatio, warningRatio } = store.settings.retention
-  const pairs = tierPairsOf({
+  const pairs = tierInfoEntries({
     ...status,
     isOn: store.tier?.isOn === true,
     damagedObjects: faults.length,
@@ -280,7 +280,7 @@ function diskInfo({ host, store }: Broker): InfoPairs {
     ...allLogDirs(settings).map((dir): [string, string] => [`commitLogDiskRatio_${dir}`, ratioOf(dir)]),
     ['commitLogDiskRatio', logRatio],
     ['consumeQueueDiskRatio', rootRatio],
-    // This entry is not in RocketMQ. It appears only if the log is on another disk.
+    // Report the usage of the store root's disk only if the log is on another disk. Not in RocketMQ.
     ...(rootRatio === logRatio
       ? []
       : [[`consumeQueueDiskRatio_${settings.rootDir}`, rootRatio] as [string, string]]),

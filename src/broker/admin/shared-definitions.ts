@@ -7,24 +7,24 @@ import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { TopicState } from '../retention/topic-retention.ts'
 import type { PagedTable } from '../tables/metadata/metadata-page.ts'
 
-/** A topic after a change. See `TopicPolicies.set` for its settings. */
+/** A topic's configuration and settings after a change. */
 export interface NextTopic {
   readonly config: TopicConfig
   readonly configs: ReadonlyMap<string, string>
   readonly named?: readonly string[] | undefined
 }
 
-/** A change of a topic. `next` must have no side effects, because it can run again. It throws to refuse. */
+/** A topic change. Its `next` computes the new topic or throws to refuse; it can run twice, so it must be pure. */
 export interface TopicEdit {
   readonly name: string
-  /** Which of `read,write,perm` apply to all broker groups, even if this broker already has the value. */
+  /** The fields (`read`, `write`, `perm`) that the user has set. All broker groups get them, even if unchanged. */
   readonly stated?: readonly string[] | undefined
   /** The partition layout. In a catalogue, it overrides the queue counts from `next`, and pins the topic. */
   readonly layout?: PartitionLayout | undefined
   readonly next: (present: TopicState) => NextTopic
 }
 
-/** As `TopicEdit`, for a consumer group. */
+/** A change of a consumer group. Its `next` can run twice, so it must have no side effects. */
 export interface GroupEdit {
   readonly name: string
   readonly next: (present: SubscriptionGroupConfig | undefined) => SubscriptionGroupConfig
@@ -36,7 +36,7 @@ export type ChangedGroups = readonly string[]
 /** How clients with fixed partition numbers (`Definitions.pinningClients`) see a topic. For tools. */
 export interface SharedPartitions {
   readonly runs: readonly PartitionRange[]
-  /** The broker groups that those clients see as one cluster. */
+  /** The broker groups that clients with fixed partition numbers, such as Kafka's, see as one cluster. */
   readonly groups: readonly string[]
   readonly isPinned: boolean
 }
@@ -46,7 +46,7 @@ export interface SharedDefinitions {
   readonly view: {
     /** Whether a topic of this name belongs into the catalogue. */
     covers(name: string): boolean
-    /** Returns a topic with this broker group's queues, or else the first group's. Undefined if no entry applies. */
+    /** Returns a topic with its queues at this broker group, or else at the first. Undefined if no entry applies. */
     stateOf(name: string): TopicState | undefined
     sharesOf(name: string): readonly Share[] | undefined
     partitionsOf(name: string): SharedPartitions | undefined

@@ -22,7 +22,7 @@ export function systemTopicsFeature({ groups, log, store, topics }: SystemTopics
       if (kind === 'slave') add()
     },
     start: () => {
-      const adopted = topics.adopt(() => store.queues.idEnds())
+      const adopted = topics.recreateFromQueues(() => store.queues.idEnds())
       if (adopted.length > 0)
         log.warn(
           { topics: adopted.slice(0, 10), count: adopted.length },

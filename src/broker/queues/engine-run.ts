@@ -33,7 +33,7 @@ interface EngineRunParts extends EngineParts, QueueOwner {
   readonly definitions: ReadonlyMap<number, JournaledState>
   readonly listeners: Iterable<QueueListener>
   nowMs(): number
-  /** Called when a journal write has failed permanently. See `JournalEvents`. */
+  /** Called when a journal write has failed permanently, so that the queue state in memory is invalid. */
   failed(): void
 }
 
@@ -100,7 +100,7 @@ export class EngineRun {
       if (!keepsTransient || queue.shape.lifetime === 'connection') this.delete(queue)
     })
     yield* forEachInSteps(state.nameless, (queue) => {
-      if (queue.lists().some(({ count }) => count > 0)) this.#recover(queue)
+      if (queue.lists().some(({ count }) => count > 0)) this.#renameLostQueue(queue)
       else this.delete(queue)
     })
     yield* forEachInSteps(state.all(), (queue) => {
@@ -109,7 +109,8 @@ export class EngineRun {
   }
 
   /**
-   * Syncs the boot mark before any delivery. Otherwise a power loss could leave a journal that looks cleanly stopped.
+   * Journals the machine's boot id before any delivery, or a power loss could leave a journal that looks cleanly
+   * stopped.
    */
   syncBootMark(): Promise<unknown> | undefined {
     const { journal } = this
@@ -137,7 +138,7 @@ export class EngineRun {
     this.dispatchers.deleted(queue)
   }
 
-  /** Makes the current messages of a namespace keep their queues' current TTL. See `QueueEngine.keepTtls`. */
+  /** Makes a namespace's existing messages keep their queues' current TTL when the queue rules change. */
   keepTtls(space: string): void {
     const { rulesOf, store } = this.#parts
     const end = this.journal.messages.queue.nextOffset
@@ -149,7 +150,7 @@ export class EngineRun {
       }
   }
 
-  /** Removes one message directly. See `QueueEngine.remove` for the conditions. */
+  /** Removes one message directly. The queue must have it, and have no consumers, priorities, limits or expiry. */
   remove(queue: Queue, id: number, bodyBytes: number): void {
     if (!queue.isDeleted) this.#edits.remove(queue, queue.listAt(0), id, bodyBytes)
   }
@@ -167,14 +168,14 @@ export class EngineRun {
     this.#backlog.close()
   }
 
-  /** Whether delivery marks may be lost. It checks the journal too, as an earlier takeover may have written nothing. */
+  /** Whether a log loss or reboot, now or before an earlier takeover, may have lost which messages were delivered. */
   #mayLackDeliveryMarks({ isUnsynced, lossEpoch, mayHaveLost }: Takeover): boolean {
     const state = this.#state
     if (mayHaveLost || lossEpoch > state.lossEpoch) return true
     return (isUnsynced || state.bootMark !== '') && !isCurrentBoot(this.#parts.host, state.bootMark)
   }
 
-  #recover(queue: Queue): void {
+  #renameLostQueue(queue: Queue): void {
     let name = `${RECOVERED_PREFIX}${queue.id}`
     while (this.#state.find(queue.shape.space, name)) name += '_'
     this.create(name, queue.shape, queue.id)

@@ -43,23 +43,23 @@ export class Publisher {
   readonly #parts: PublisherParts
   readonly #body = new Packer()
   readonly #targets = new Targets()
-  /** Messages that expired on arrival during journal entry `#expiredEntry`. They do not count against limits. */
+  /** By queue: the messages of one journal entry that expired on arrival. They do not count against length limits. */
   readonly #expired = new Map<Queue, Size>()
   #expiredEntry = -1
-  /** The nesting depth of `asMove` calls. */
+  /** Nesting depth of publishes that move messages between queues, and so may use a full disk's spare space. */
   #moveDepth = 0
-  /** The journal entry number at the last `check`. */
+  /** The journal entry number at the last check whether the store accepts a record. */
   #checkedEntry = -1
   #isPrechecked = false
-  #hasLimits = true
+  #enforcesLimits = true
 
-  /** @param parts `parts.deadLetter` must call the queue's owner */
+  /** @param parts its `deadLetter` must pass the message to the protocol layer that owns the queue */
   constructor(parts: PublisherParts) {
     this.#parts = parts
     this.#bodySharing = new BodySharing(parts.store)
   }
 
-  /** Throws unless a record of this size can be appended now. See `QueueEngine.checkPublish`. */
+  /** Throws unless the store accepts a record of this size now. */
   check(bytes: number): void {
     const { journal, store } = this.#parts
     if (this.#isPrechecked) return
@@ -70,7 +70,7 @@ export class Publisher {
     this.#checkedEntry = journal.entryNumber
   }
 
-  /** Checks once, so that no publish in `append` fails as `busy`. See `QueueEngine.withSingleCheck`. */
+  /** Checks only once that the store accepts records, so that no publish inside `append` fails as `busy`. */
   withSingleCheck<Result>(bytesMax: number, append: () => Result): Result {
     if (this.#isPrechecked) return append()
     this.check(bytesMax)
@@ -82,13 +82,13 @@ export class Publisher {
     }
   }
 
-  /** Runs `append` without the queues' length limits. See `QueueEngine.ignoringLimits`. */
+  /** Runs `append` without the queues' length limits, so that a transaction stays whole. */
   ignoringLimits<Result>(append: () => Result): Result {
-    this.#hasLimits = false
+    this.#enforcesLimits = false
     try {
       return append()
     } finally {
-      this.#hasLimits = true
+      this.#enforcesLimits = true
     }
   }
 
@@ -111,7 +111,7 @@ export class Publisher {
     return !refusers.some(Boolean)
   }
 
-  /** Lets `append` use the spare space of a full disk. See `QueueEngine.asMove`. */
+  /** Runs publishes that move messages between queues. They may use the spare space of a full disk. */
   asMove<Result>(append: () => Result): Result {
     this.#moveDepth++
     try {
@@ -236,7 +236,7 @@ export class Publisher {
 
   isFull(queue: Queue, message: QueueMessage): boolean {
     const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
-    if (overflow === 'dropOldest' || !this.#hasLimits) return false
+    if (overflow === 'dropOldest' || !this.#enforcesLimits) return false
     const waiting = this.#backlogOf(queue)
     const held = this.#parts.dispatchers.find(queue)?.heldDeadLetters ?? EMPTY
     const [count, bytes] = [Math.max(waiting.count, 0) + held.count, waiting.bytes + held.bytes]
@@ -245,7 +245,7 @@ export class Publisher {
   }
 
   /**
-   * The messages that count against a queue's limits: ready ones beyond consumer credit. Negative if credit is left.
+   * The ready messages beyond the consumers' credit, which count against the queue's limits. Negative: spare credit.
    */
   #backlogOf(queue: Queue): Size {
     const dispatcher = this.#parts.dispatchers.find(queue)

@@ -43,9 +43,9 @@ export class QueueEngine implements BrokerFeature {
   /** The error of the last attempt to load the queues, if it failed. */
   problem: string | undefined
   readonly #parts: EngineParts
-  /** The current run of the engine. Undefined until queues are first used. */
+  /** The engine's current period of serving clients. Undefined until queues are first used. */
   #run: EngineRun | undefined
-  /** By namespace: the owners registered with `addOwner`. */
+  /** The protocol layers that own a private queue namespace, by namespace. */
   readonly #privateOwners = new Map<string, QueueOwner>()
   readonly definitions = new Map<number, JournaledState>()
   readonly #listeners = new Set<QueueListener>()
@@ -83,7 +83,7 @@ export class QueueEngine implements BrokerFeature {
     return this.#phase === 'serving'
   }
 
-  /** The journal's checkpoint offsets, as a new object per entry. Undefined while the state may lack messages. */
+  /** The journal's checkpoint offsets; a new object after each entry. Undefined while the state may lack messages. */
   get exactBases(): CheckpointOffsets | undefined {
     const source = this.#run?.journal ?? this.#replay
     return this.isLoaded && source.isExact ? source.bases : undefined
@@ -112,7 +112,7 @@ export class QueueEngine implements BrokerFeature {
     this.definitions.set(definitions.kind, definitions)
   }
 
-  /** Gives a queue namespace its own owner instead of the default. Listings of queues and namespaces omit it. */
+  /** Lets a separate protocol layer own a queue namespace. Listings of queues and namespaces omit it. */
   addOwner(space: string, owner: QueueOwner): void {
     this.#privateOwners.set(space, owner)
   }
@@ -179,7 +179,7 @@ export class QueueEngine implements BrokerFeature {
   }
 
   /**
-   * @param willStore whether the caller will store a change, which also requires the feature level
+   * Checks that this broker serves queues. @param willStore whether to check the feature level for a change too
    * @throws as `requireRun`
    */
   checkServing(willStore = false): void {
@@ -305,8 +305,8 @@ export class QueueEngine implements BrokerFeature {
   }
 
   /**
-   * Declares that the message at a log position ends with this body, as `publish` does for its own record. Publishes
-   * that follow at once refer to it instead of copying it. After `checkPublish`, they never fail as `busy`.
+   * Lets the next publishes refer to this body in the record at a log position, instead of storing it again. They must
+   * follow at once. After `checkPublish`, they never fail as `busy`.
    */
   shareBody(message: QueueMessage, position: number): void {
     message.storedAt = position
@@ -346,7 +346,7 @@ export class QueueEngine implements BrokerFeature {
     return this.#publisher.isFull(queue, message)
   }
 
-  /** Lets `whenStored` cover a record of another topic. Call this first, and pass the result to that append. */
+  /** Returns a waiter to pass to an append to another topic, so that `whenStored` waits for that record too. */
   track(): AppendWaiter {
     const { journal } = this.#requireRun()
     journal.open()
@@ -491,7 +491,7 @@ export class QueueEngine implements BrokerFeature {
     const { rulesOf, state, totals } = this
     const parts = this.#parts
     parts.store.features.use(QUEUES_FORMAT_FEATURE)
-    // Replicas may write segments only after this call, and need them so that queued messages do not expire.
+    // Enable segments now: replicas may write them only afterwards, and need them to keep queued messages.
     parts.store.features.use(SEGMENTS)
     const nextId = parts.store.queues.existing(QUEUES_TOPIC, MESSAGES_QUEUE_ID)?.nextOffset ?? 0
     const reusesIds = nextId < state.coveredEnd

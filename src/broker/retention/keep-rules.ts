@@ -47,7 +47,7 @@ export function keepRulesOf({
     hasProtected: tier !== undefined || classes.size > 0 || owner.isUsed,
     startOf: ({ queueId, topic }) => {
       if (topic === owner.topic || topic === source?.topic) return liveOf({ topic, queueId })?.first ?? 0
-      // Carried records are never sorted into segments: a part that is still needed keeps its log files instead.
+      // Never sort carried records into segments. As long as they are needed, their log files are kept instead.
       return topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0)
     },
     liveOf,

@@ -91,7 +91,7 @@ for (const level of [4, 5])
         const batch = { producerId, epoch: 0, firstSequence: 0, count: 1, isTransactional: true }
         producers.check(queue, batch)
         const record = kept.put(queue, key, `of ${producerId}`, `t ${producerId} 0 0 0`)
-        producers.note(queue, batch, record.offset)
+        producers.recordAppend(queue, batch, record.offset)
         return record
       }
       const end = async (producerId: number, isCommit: boolean): Promise<void> => {

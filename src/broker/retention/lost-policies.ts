@@ -9,14 +9,14 @@ import type { TopicPolicies } from './topic-policies.ts'
 
 const COPY_LABEL = ''
 
-/** Segment labels that need no topic policy. Any other label shows that a durable policy existed. */
+/** Segment labels that do not come from a topic policy. Any other label proves that the policy table once existed. */
 const PLAIN_LABELS = [COPY_LABEL, DEFAULT_CLASS, TRACE_TOPIC, UNDECIDED]
 
 /** A manifest key. It records that the policy table was durable here, and copied segments may depend on it. */
 const HAS_POLICIES_KEY = 'hasPolicies'
 
 /**
- * Records in the manifest that segments copied from a replica depend on policies, for `refuseLostPolicies`.
+ * Records in the manifest that copied segments depend on topic policies, so that startup notices their loss.
  * @throws the disk's error
  */
 export async function recordPolicyUse({ segments }: MessageStore, keeper: RetentionRules): Promise<void> {

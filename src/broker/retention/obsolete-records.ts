@@ -9,7 +9,7 @@ import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 /** Time between two scans for obsolete records while the disk has space. Each costs two syncs. */
 const SCAN_INTERVAL_MS = 5000
 
-/** With this many records in the state topic, a store sorts its log into segments just to drop the obsolete ones. */
+/** With this many records in the topic of table changes, the log is sorted into segments just to drop obsolete ones. */
 const SORTED_RECORDS_MIN = 10_000
 
 /** A system topic with one queue, whose records are obsolete once the tables reflect them. */
@@ -17,7 +17,7 @@ interface StateTopic {
   readonly topic: string
   /** The offset from which startup needs all records. */
   neededFrom(): number
-  /** The offsets before `neededFrom` whose records are needed too. */
+  /** Single earlier offsets, before `neededFrom`, whose records startup needs too. */
   neededOffsets(): number[]
 }
 
@@ -51,7 +51,7 @@ export class ObsoleteRecords {
     return topic === this.source?.topic ? this.live : undefined
   }
 
-  /** Updates `live`. A scan takes effect once its tables and log are durable, and the replicas have that log. */
+  /** Finds the offsets that are still needed. The result applies once tables and log are durable and replicated. */
   async findDead(urgency: Urgency): Promise<void> {
     const { copyRule, log } = this.#store
     if (!this.#isValid(this.live)) this.live = undefined

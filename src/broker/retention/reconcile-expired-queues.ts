@@ -42,12 +42,12 @@ export function reconcileExpiredQueues(parts: ReconcileParts, isWhole: boolean):
       settle(queue, Math.max(own.at(-1)?.end ?? 0, retained.starts.of(queue)))
     }
   }
-  // Continue the block queue too: a seal can outlive its blocks, and must not refer to those of another part.
+  // Also restore the end of the queue that stores carried blocks, or an old commit record could refer to new blocks.
   settle(retained.parts.blockQueue, endPiece)
   return ends
 }
 
-/** Whether an expired queue must continue at `end`. If the log's end was lost instead, it lowers the start offset. */
+/** Whether a fully expired queue must continue at `end`. If the log's end was lost, lowers its start offset instead. */
 function mustContinue({ retained, store }: ReconcileParts, { end, queueId, topic }: ExpiredEnd): boolean {
   const queue = store.queues.queue(store.topic(topic), queueId)
   const { maxOffset } = queue

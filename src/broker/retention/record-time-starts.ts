@@ -13,7 +13,7 @@ import { beforeGap } from './remote-starts.ts'
 import type { StartSearches } from './start-searches.ts'
 import type { TopicPolicy } from './topic-policies.ts'
 
-/** Time limit of one search. It continues after the next retention pass, so that other queues are not starved. */
+/** Time limit of one queue's search for expired records. It continues later, so that other queues are not starved. */
 const SEARCH_MS_MAX = 10_000
 /** Kafka's default of `message.timestamp.after.max.ms`. Without any limit, one wrong time would keep a partition for good. */
 const FUTURE_MS_MAX = 3_600_000
@@ -46,7 +46,7 @@ export class RecordTimeStarts {
     this.#searches = searches
   }
 
-  /** Returns an offset before which all records have expired, and requests a search if more may have. */
+  /** Returns an offset before which all records have expired. Starts a background search if later ones may have too. */
   of(queue: ConsumeQueue, policy: TopicPolicy, limitMs: number): number {
     const { start } = this.#parts.views.of(queue, 'topic')
     const last = this.#results.get(queue)
@@ -69,7 +69,7 @@ export class RecordTimeStarts {
       const { count, queueOffset, storeTimestampMs } = record
       // The scan has skipped only expired spans, so all records before the first visited one have expired.
       if (offset < 0) offset = queueOffset
-      // A consumer group can be at a transaction marker, so a recent marker expires only with the next record.
+      // A consumer offset can point at a transaction marker, so a recent marker expires only with the next record.
       if (isMarker(record) && storeTimestampMs >= limitMs) return false
       const timeMs = ageTimeOf(record, policy, aheadMs)
       if (timeMs >= limitMs) nextMs = timeMs
@@ -103,7 +103,7 @@ function ageTimeOf(record: RecordScan, { futureMsMax }: TopicPolicy, aheadMs: nu
   )
 }
 
-/** Whether a record ages by its own timestamp. Only Kafka's do; others keep their first send time despite delays. */
+/** Whether a record expires by its own timestamp. Only Kafka's do, as others keep an old send time after a delay. */
 function countsFromOwnTime(record: RecordScan): boolean {
   if (record.isBatch) return recordBatchOf(record) !== undefined
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)

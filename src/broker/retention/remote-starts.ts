@@ -37,7 +37,7 @@ export class RemoteStarts {
     this.#searches = searches
   }
 
-  /** Returns an offset before which all records have expired. Undefined if the exact one needs no bucket access. */
+  /** Returns an offset before which all records have expired. Undefined if finding it needs no bucket access. */
   of(queue: ConsumeQueue, limitMs: number): number | undefined {
     const { sealed, segments } = this.#store
     const remoteEnd = sealed.remoteEnd(queue)
@@ -52,7 +52,7 @@ export class RemoteStarts {
     return Math.max(runs[index - 1]?.end ?? 0, found?.offset ?? 0)
   }
 
-  /** Moves a start offset past the oldest members of a volume's run, as long as `bytesMin` of the run remain. */
+  /** Advances a start offset past the oldest segments of a run in a bucket volume, while `bytesMin` remain. */
   keeping(queue: ConsumeQueue, from: number, bytesMin: number): number {
     const runs = this.#store.segments.runsOf(queue)
     const run = runs[runIndexFrom(runs, from)]

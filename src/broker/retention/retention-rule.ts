@@ -5,10 +5,10 @@ import type { LocalRetentionLimit } from '../../store/retention/retention-rules.
 /** From this feature level on, all stored retention settings are adopted: they apply to all protocols. */
 export const ADOPTION_LEVEL = 5
 
-/** A pseudo-setting for requests that delete records. Like a real setting, it applies fully only once adopted. */
+/** A pseudo-setting for DeleteRecords requests. Once it is adopted, the deletions apply to all protocols. */
 export const DELETED_RECORDS = 'deleted records'
 
-/** The settings that had less effect before TernMQ 0.12.0. Each keeps its old effect until it is adopted. */
+/** Settings whose effect grew in TernMQ 0.12.0. An older value keeps its old effect until it is adopted (opted in). */
 export const ADOPTABLE: readonly string[] = [
   'cleanup.policy',
   'retention.bytes',
@@ -34,7 +34,7 @@ export interface RetentionRule {
   readonly isProtected: boolean
 }
 
-/** @param adopted the settings from `ADOPTABLE` that have their full effect */
+/** Builds a topic's retention rule. @param adopted the settings that apply to all protocols, as since 0.12.0 */
 export function retentionRuleOf(
   configs: ReadonlyMap<string, string>,
   adopted: readonly string[],
@@ -47,7 +47,7 @@ export function retentionRuleOf(
   )
   const ownsExpiry =
     isCompacted || !isDeleting || retentionMs !== undefined || Number.isFinite(retentionBytes)
-  // All settings move the same start offsets, so adopting another one must not activate an old `retention.ms`.
+  // An old `retention.ms` must be opted in by itself. Opting in another setting must not make it delete records.
   const isAdopted = retentionMs === undefined ? adopted.length > 0 : adopted.includes(RETENTION_MS)
   const isProtected = ownsExpiry && (isAdopted || !isDeleting)
   return { isCompacted, isDeleting, retentionMs, retentionBytes, isAdopted, ownsExpiry, isProtected }

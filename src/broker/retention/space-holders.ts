@@ -46,7 +46,7 @@ export class SpaceHolders implements DiskUsageSurvey {
     this.#parts = parts
   }
 
-  /** The report for any user with `Get` on the cluster. Empty before the first measurement. */
+  /** The disk usage report for users with the `Get` permission on the cluster. Empty before the first measurement. */
   get text(): string {
     return this.textFor(() => this.#isOpenToAll)
   }

@@ -23,7 +23,7 @@ import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
 const INTERVAL_MS = 30_000
-/** How long a waiting message may block log expiry before `expireAround` acts. Timers block it briefly. */
+/** How long a waiting message may keep log files from expiring before the messages around it expire separately. */
 const EXPIRY_BLOCKED_MS_MAX = 60_000
 const DAY_MS = 86_400_000
 
@@ -47,7 +47,7 @@ export class StartOffsetMover implements BrokerFeature {
   readonly #parts: StartOffsetMoverParts
   readonly #steps: StepRunner
   /** Store time of the first record of each queue, when it was last looked up. */
-  readonly #firstMs = new WeakMap<ConsumeQueue, number>()
+  readonly #firstStoredMs = new WeakMap<ConsumeQueue, number>()
   readonly #searches: StartSearches
   readonly #remote: RemoteStarts
   readonly #byRecordTime: RecordTimeStarts
@@ -76,7 +76,7 @@ export class StartOffsetMover implements BrokerFeature {
       this.#steps.begin(this.#parts.retained.parts.updating(), (error) => this.#logFailure(error))
   }
 
-  /** Starts applying retention. Only after a Raft election are the log and the tables known to match. */
+  /** Starts applying retention. The log and the tables are known to match only after a Raft election. */
   start({ isElected: isWhole }: Takeover): void {
     this.#isActive = true
     this.#parts.policies.onSet = () => this.#schedulePass()
@@ -120,7 +120,7 @@ export class StartOffsetMover implements BrokerFeature {
       (clock.monoMs() - this.#expiryBlock.sinceMs < EXPIRY_BLOCKED_MS_MAX || !usesSegments(store))
     )
       return
-    // A bucket has its own expiry. With a retention of 0, even the newest log file would lose its messages.
+    // Skip a store with a bucket, which expires separately, and a retention of 0, which would expire even new messages.
     if (store.isTiered || store.keptMs === 0 || !store.retentionRules?.canSort) return
     this.#expiresAllTopics = true
     void this.moveNow()
@@ -152,7 +152,7 @@ export class StartOffsetMover implements BrokerFeature {
     for (const topic of new Set([...own, ...retained.parts.topics, ...overdue])) {
       if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#parts.scope.isClosed) return
-      await this.#move(topic, slices, overdue.has(topic)).catch((error) => this.#logFailure(error))
+      await this.#moveTopicStarts(topic, slices, overdue.has(topic)).catch((error) => this.#logFailure(error))
     }
     if (this.#parts.store.tier) await this.#moveInVolumes(slices)
   }
@@ -179,7 +179,7 @@ export class StartOffsetMover implements BrokerFeature {
     }
   }
 
-  async #move(name: string, slices: WorkSlices, isOverdue: boolean): Promise<void> {
+  async #moveTopicStarts(name: string, slices: WorkSlices, isOverdue: boolean): Promise<void> {
     const { retained, policies, sizes, store, topics, views } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
     const { ownsExpiry, retentionBytes } = policy
@@ -204,7 +204,7 @@ export class StartOffsetMover implements BrokerFeature {
     if (start === queue.maxOffset || retentionMs >= store.time.nowMs()) return start
     const limitMs = store.expiryTime(retentionMs)
     if (policy.countsFromRecords) return Math.max(start, this.#byRecordTime.of(queue, policy, limitMs))
-    if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
+    if ((this.#firstStoredMs.get(queue) ?? 0) >= limitMs) return start
     const { localStart } = queue
     const first = await retained.firstSince(queue, limitMs)
     const remote = first ? undefined : this.#remote.of(queue, limitMs)
@@ -216,9 +216,9 @@ export class StartOffsetMover implements BrokerFeature {
       offset > localStart
         ? await beforeGap(store, queue, offset, store.sealed.remoteEnd(queue))
         : Math.min(offset, await retained.endBefore(queue, limitMs))
-    // Give up if records were carried forward meanwhile, because both searches have missed them.
+    // Give up if records were carried forward meanwhile: neither the search of the log nor that of the copies saw them.
     if (queue.localStart !== localStart) return start
-    this.#firstMs.set(queue, firstMs)
+    this.#firstStoredMs.set(queue, firstMs)
     return Math.max(start, end)
   }
 

@@ -3,7 +3,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
 const PARALLEL_SEARCHES = 8
-/** A queue is searched at most once in this time, however often retention passes run. */
+/** A queue's start offset is searched at most once in this time, however often retention runs. */
 const PAUSE_MS = 15_000
 
 /** The pending start offset searches of one queue: by age and by size. */

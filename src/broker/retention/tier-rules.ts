@@ -8,7 +8,7 @@ import { TRACE_TOPIC } from '../../store/segments/run.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
-/** The system topics that only clients read. Startup reads the others, and must not depend on the bucket. */
+/** System topics that may move to the bucket, as only clients read them. The others are needed at startup. */
 const CLIENT_TOPICS: readonly string[] = [SystemTopic.BENCHMARK, SystemTopic.TRACE]
 /** A topic above this fraction of the store gets its own bucket objects, unaffected by deleting other topics. */
 const LARGE_TOPIC_RATIO = 1 / 4
@@ -24,7 +24,7 @@ interface TierRules extends Pick<RetentionSnapshot, 'isTiered' | 'mayHaveLocal'>
   /** The expiry cutoff time for topics without retention settings. */
   readonly expiryMs: number
   protects(topic: string): boolean
-  /** Returns the segment class of a topic; undefined if tiered storage does not apply to it. */
+  /** Returns the class that decides which topics share segment files; undefined if the topic is not tiered. */
   classOf(topic: string, ofPolicy: string | undefined): string | undefined
 }
 

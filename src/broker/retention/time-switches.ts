@@ -58,7 +58,7 @@ function addSwitchAtQueueEnds(
   return new Map()
 }
 
-/** Moves switches back to the queue ends, as the table can be ahead of the log after a power loss or promotion. */
+/** Caps the offsets of timestamp type changes at the queue ends, as a power loss or promotion can cut the log. */
 function clampSwitchesToQueueEnds({ policies, store }: TimestampTypeParts, topic: string): void {
   const policy = policies.of(topic)
   const lowered = [...policy.timeSwitches]
@@ -71,7 +71,7 @@ function clampSwitchesToQueueEnds({ policies, store }: TimestampTypeParts, topic
     policies.table.set(topic, { ...policy, timeSwitches: new Map([...policy.timeSwitches, ...lowered]) })
 }
 
-/** Lowers switch offsets to `end`. Two switches at one offset cancel each other. */
+/** Caps the offsets at which the timestamp type changes at `end`. Two changes at one offset cancel each other. */
 function clampSwitches(offsets: readonly number[], end: number): number[] {
   const earlier = offsets.filter((offset) => offset < end)
   return (offsets.length - earlier.length) % 2 === 0 ? earlier : [...earlier, end]

@@ -27,7 +27,7 @@ export type TimeSwitches = ReadonlyMap<number, readonly number[]>
 export interface TopicPolicy extends RetentionRule {
   /** All settings that were given for the topic, by their Kafka names. */
   readonly configs: ReadonlyMap<string, string>
-  /** The `ADOPTABLE` settings that were set by TernMQ 0.12.0 or later. Older releases drop this list. */
+  /** The retention settings that apply to all protocols, as 0.12.0 or later has set them. Older releases drop this. */
   readonly adopted: readonly string[]
   /** How much of the topic's data in the bucket also stays on the disk. Undefined: the broker decides. */
   readonly localLimit: LocalRetentionLimit | undefined
@@ -124,7 +124,7 @@ const ADOPTED_DEFAULT = policyOf(new Map(), new Map(), ADOPTABLE)
 
 /** The policies of topics, by their stored names. */
 export class TopicPolicies {
-  /** Stores only topics with settings, timestamp type switches or adoptions. Use `of` for the effective policy. */
+  /** The stored policies. Topics with only defaults have no entry, so use `of` for the effective policy. */
   readonly table = new KeyedTable<TopicPolicy>({
     fileName: 'topicPolicies.json',
     about: 'retention and compaction of topics',
@@ -160,7 +160,7 @@ export class TopicPolicies {
   onValue: (topic: string, name: string, value: string) => void = () => undefined
   /** Called before a topic's timestamp type changes. @returns the topic's switch offsets, including the new ones */
   switchTimeType: (topic: string) => TimeSwitches = () => new Map()
-  /** Called after a setting of `ADOPTABLE` was set or removed. */
+  /** Called after a retention setting (one of `ADOPTABLE`) was set or removed. */
   onRetentionSet: (topic: string, name: string) => void = () => undefined
   readonly #features: FeatureLevel | undefined
   readonly #adoptedPolicies = new WeakMap<TopicPolicy, TopicPolicy>()
@@ -174,7 +174,7 @@ export class TopicPolicies {
     return this.#features?.state.level ?? 1
   }
 
-  /** Uses a format feature if the level allows it. The catalogue can bring settings from a higher-level group. */
+  /** Records a format feature's use if the level allows it. The catalogue can have settings from a higher level. */
   #useFeatureIfAllowed(feature: FormatFeature): void {
     if (this.#features?.allows(feature)) this.#features.use(feature)
   }
@@ -207,7 +207,7 @@ export class TopicPolicies {
     return policy
   }
 
-  /** Gives a setting of `ADOPTABLE` its full effect. It always writes the policy, which syncs the journal. */
+  /** Makes a retention setting from an older release apply to all protocols. Always writes and syncs the policy. */
   adopt(topic: string, name: string): void {
     const policy = this.table.get(topic) ?? DEFAULT_POLICY
     const { adopted, configs, timeSwitches } = policy
@@ -226,7 +226,7 @@ export class TopicPolicies {
     const given = ADOPTABLE.filter(
       (name) => named.includes(name) || configs.get(name) !== before.configs.get(name),
     )
-    // A setting stays adopted after its removal, because the start offsets that it has moved stay too.
+    // A removed setting still counts as applying to all protocols, because the start offsets that it has moved stay.
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
     if (next.isLocal) this.#useFeatureIfAllowed(LOCAL_TOPICS)

@@ -40,7 +40,7 @@ interface TopicRetentionRulesParts {
   readonly obsolete: ObsoleteRecords
   readonly startMover: { moveNow(): Promise<void> }
   readonly compactor: { run: RetentionRules['compact'] }
-  /** Moves carried records into segments. See `PartMigration`. */
+  /** Moves carried records into segments, and reports the first log offset that they still need. */
   readonly migration: { run: RetentionRules['compact']; carriedFrom(): Promise<number> }
   readonly isTraced: RetentionRules['isTraced']
 }
@@ -57,7 +57,7 @@ export class TopicRetentionRules implements RetentionRules {
 
   get canSort(): boolean {
     const { store } = this.#parts
-    // A slave waits until the master has used segments, because until then an older replica can lower the level.
+    // A slave waits until its master has used segments: until then, an older replica can lower the feature level.
     return this.#parts.role.isSlave ? usesSegments(store) : store.features.allows(SEGMENTS)
   }
 
@@ -84,7 +84,7 @@ export class TopicRetentionRules implements RetentionRules {
 
   async findDead(urgency: Urgency): Promise<boolean> {
     const { owner, producers, obsolete, store } = this.#parts
-    // Use the format feature early: replicas wait for its first use, and their disks may be smaller.
+    // Enable segments with open transactions early: replicas wait for that, and their disks may fill sooner.
     const mayUse = store.copyRule && this.canSortUndecided && producers.isKnown()
     if (mayUse && producers.retainFrom() < Math.min(this.#recentFrom, store.log.files.startOf(store.log.end)))
       store.features.use(UNDECIDED_RUNS)
@@ -138,7 +138,7 @@ export class TopicRetentionRules implements RetentionRules {
     return isUrgent ? carried : Math.min(carried, Math.max(producers.retainFrom(), recentFrom))
   }
 
-  /** Transactions after this log offset are recent and mostly end soon. Waiting saves writing their records twice. */
+  /** Open transactions after this log offset mostly end soon, so sorting waits instead of writing them twice. */
   get #recentFrom(): number {
     const { end, files } = this.#parts.store.log
     return end - files.fileBytes / 2
@@ -146,7 +146,7 @@ export class TopicRetentionRules implements RetentionRules {
 
   copied(): void {
     const { producers, store } = this.#parts
-    // Replay only after a first copy, because a repair restores only records that this store has already seen.
+    // Replay open transactions only after a first copy from a replica. A repair brings no records that are new here.
     if (store.isOpen && store.damage.sorted.isIncomplete) producers.replayUndecided()
   }
 

@@ -27,7 +27,7 @@ export interface SettingsChange {
   readonly named?: readonly string[] | undefined
 }
 
-/** The arguments of `TopicPolicies.set`. */
+/** A topic's new settings, and which of them the user has named explicitly. */
 interface NamedSettings {
   readonly configs: Settings
   readonly named: readonly string[]
@@ -78,7 +78,7 @@ export class TopicRetention {
   /** Deletes the records before these offsets, by queue id. */
   deleteRecords(topic: string, offsets: ReadonlyMap<number, number>): void {
     this.#parts.starts.raise(topic, offsets)
-    // Adopting forces a sync. Start offsets alone are not synced, and no setting would restore these ones.
+    // Mark the deletion in the topic's policy to force a sync. Start offsets alone are not synced, and could be lost.
     this.#parts.policies.adopt(topic, DELETED_RECORDS)
     this.onRecordsDeleted(topic)
   }
@@ -88,7 +88,7 @@ export class TopicRetention {
     return { config: this.#parts.topics.get(topic)?.config, configs, isAdopted }
   }
 
-  /** The settings without a `retention.ms` derived from `reserve.time`, so a cluster file has the time only once. */
+  /** The topic's settings without a `retention.ms` that only mirrors `reserve.time`, so that exports list it once. */
   givenSettingsOf(topic: string, state: TopicState = this.stateOf(topic)): Settings {
     const configs = shownSettings(this.#parts.store, state.configs)
     return isRetentionFromAttribute(state) ? withValue(configs, RETENTION_MS, undefined) : configs
@@ -141,7 +141,7 @@ export class TopicRetention {
     return found
   }
 
-  /** The settings after `adopt`. If both `retention.ms` and `reserve.time` are stored, the longer one applies. */
+  /** The settings once they apply to all protocols. Of `retention.ms` and `reserve.time`, the longer one wins. */
   adoptedSettingsOf(topic: string): Settings {
     const { configs } = this.#parts.policies.of(topic)
     const time = retentionOfHours(this.#attributeOf(topic))

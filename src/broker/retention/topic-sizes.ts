@@ -14,7 +14,7 @@ import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
 import type { RemoteStarts } from './remote-starts.ts'
 
-/** `recent` caches its result for one second per this many queues, which bounds its CPU use. */
+/** The store's size is cached for one second per this many queues, which bounds the CPU time of measuring it. */
 const QUEUES_PER_SECOND = 1000
 
 /** The size of records in bytes, without queue files and the key index. */
@@ -54,7 +54,7 @@ interface TopicSizesParts {
  * disk's error, and when the broker stops.
  */
 export class TopicSizes {
-  /** The last result of `ofStore`. */
+  /** The last measured size of the whole store. */
   last: StoreSize | undefined
   readonly #parts: TopicSizesParts
   readonly #liveBytes: QueueBytes
@@ -162,7 +162,7 @@ export class TopicSizes {
     let { bytes, from } = await this.#liveBytes.newest(queue, logFrom, bytesMin)
     // Move back to the start of the batch, so that a batch is never split.
     if (bytes >= bytesMin) from = (await this.#parts.store.search.entry(queue, from))?.queueOffset ?? from
-    // Retry if queue entries were freed meanwhile: they counted as 0 bytes, so the search skipped live records.
+    // Retry if queue entries were freed meanwhile: they counted as 0 bytes, so the result would delete too much.
     if (queue.entries.packCount !== packCount || queue.files.firstOffset !== firstOffset)
       return this.startOffsetForSize(queue, bytesMin, volumes)
     for (const range of older.toReversed()) {

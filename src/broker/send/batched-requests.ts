@@ -5,10 +5,10 @@ import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { checkNumericProperties } from '../topics/message/number-properties.ts'
 
 /**
- * Fragments of the property names DELAY, TIMER_DEL… and INNER_NUM. Most batches have none, so one search per batch is
- * enough. A search stops at each first letter, so these begin with letters that ids and usual names lack.
+ * Fragments of the property names DELAY, TIMER_DEL… and INNER_NUM, for one quick search through a whole batch. They
+ * begin with letters that ids and usual names lack, so that the search rarely stops.
  */
-const CHECKED_NAME_FRAGMENTS = ['LAY\u0001', 'R_DEL', 'R_NUM\u0001'].map((text) => Buffer.from(text))
+const SPECIAL_PROPERTY_HINTS = ['LAY\u0001', 'R_DEL', 'R_NUM\u0001'].map((text) => Buffer.from(text))
 
 const TIMER_PROPERTIES = [
   PropertyName.TIMER_DELAY_SEC,
@@ -20,7 +20,7 @@ const TIMER_PROPERTIES = [
 /** Whether messages in this range may have properties that batches do not support, or that are invalid. */
 export function mayNeedCheck(batch: Buffer, at: number, end: number): boolean {
   const bytes = batch.subarray(at, end)
-  return CHECKED_NAME_FRAGMENTS.some((name) => bytes.includes(name))
+  return SPECIAL_PROPERTY_HINTS.some((name) => bytes.includes(name))
 }
 
 /**

@@ -40,7 +40,7 @@ const ID_BYTES_MAX = 67
 
 const HOST_BITS = MessageSysFlag.BORN_HOST_V6 | MessageSysFlag.STORE_HOST_V6
 
-/** Batch flags to clear in a copy. A single record can have them if an older release stored it, or it is forged. */
+/** Batch flags to clear in a copy. A non-batch record can have them if it is forged or from an older release. */
 const BATCH_BITS = MessageSysFlag.INNER_BATCH | MessageSysFlag.NEED_UNWRAP
 
 /**

@@ -77,7 +77,7 @@ export class MessageSender {
   readonly #uniqueKeys: UniqueKeyMaker
   readonly #storeHost: Buffer
   #diversion: Diversion | undefined
-  /** Property layout of the previous message in the current batch. */
+  /** Which properties the batch's previous message had, so that the next one can reuse the result. */
   #draftedLayout = NO_LAYOUT
   /** The timestamp used in the unique keys of the current batch's messages. */
   #batchMs: number | undefined
@@ -89,7 +89,7 @@ export class MessageSender {
   /** Whether the prepared message has the property COPIED_FROM, that is, was sent again from a stored one. */
   #isCopy = false
   /** Whether the prepared message names a lite topic or light message queues (LMQs). */
-  #isLight = false
+  #isForLightQueue = false
   lights: LightChecks | undefined
   /** Called with the original's offset id when a resent message, such as a redriven dead letter, is stored. */
   onCopy: (original: string | undefined) => void = () => undefined
@@ -170,7 +170,7 @@ export class MessageSender {
       this.#type = messageTypeOf(scan)
       this.#typedLayout = scan.layout
       this.#isCopy = scan.find(COPIED_FROM) >= 0
-      this.#isLight = scan.hasAny(LIGHT_PROPERTIES)
+      this.#isForLightQueue = scan.hasAny(LIGHT_PROPERTIES)
     }
     if (isStoredAgain) {
       this.#type = 'committed'
@@ -197,7 +197,7 @@ export class MessageSender {
 
   #checkNewMessage(message: IncomingMessage): void {
     const { end, scan } = this.properties
-    if (this.#isLight) this.lights?.checkSend(message.topic as Topic, scan, end)
+    if (this.#isForLightQueue) this.lights?.checkSend(message.topic as Topic, scan, end)
     if (scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
   }
 
@@ -302,7 +302,7 @@ export class MessageSender {
    * Returns an upper limit for the size of a batch in the log.
    * @param payloadBytes total size of the bodies and properties
    */
-  batchBytesMax(topic: Topic, count: number, payloadBytes: number): number {
+  estimateBatchBytes(topic: Topic, count: number, payloadBytes: number): number {
     return payloadBytes + count * (160 + topic.queues.topicBytes.length + this.properties.ownBytes)
   }
 
@@ -317,7 +317,7 @@ export class MessageSender {
     this.continueBatch(message)
   }
 
-  /** Resumes a batch, after `properties.share`. Other messages may have been sent meanwhile. */
+  /** Resumes a batch after other messages were sent. The batch's shared properties must have been set again. */
   continueBatch(message: IncomingMessage): void {
     this.#diversion = undefined
     this.#duplicateOf = undefined
@@ -497,9 +497,7 @@ export class MessageSender {
 
   readonly #nextUniqueKey = (): Buffer => this.#uniqueKeys.nextBytes(this.#clock.nowMs())
 
-  /**
-   * Returns a unique key. A batch can share one timestamp, as the key's counter has more values than it has messages.
-   */
+  /** Returns the next unique key in a batch. All share one timestamp, as the key's counter keeps them distinct. */
   readonly #nextKeyInBatch = (): Buffer => {
     this.#batchMs ??= this.#clock.nowMs()
     return this.#uniqueKeys.nextBytes(this.#batchMs)

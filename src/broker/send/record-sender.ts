@@ -82,7 +82,7 @@ export class RecordSender {
     return this.#parts.store.log.files.fileBytes - BLANK_BYTES
   }
 
-  /** @throws MqError as `checkOpen` */
+  /** Begins a batch for a queue. @throws MqError as `checkOpen` */
   begin(topic: Topic, queueId: number, bornHost: Buffer): void {
     const { sender, store } = this.#parts
     const draft = this.#draft
@@ -98,7 +98,7 @@ export class RecordSender {
   }
 
   /**
-   * Call this after each await. Missing replicas fail only the append, so a duplicate batch is still recognized.
+   * Checks that store and topic still accept the batch. Missing replicas pass, so that duplicates are still recognized.
    * @throws MqError notWritable, topicNotExist
    */
   checkOpen(): void {
@@ -155,7 +155,7 @@ export class RecordSender {
     this.release()
   }
 
-  /** Stores one message after `begin`, without a `busy` check (`appendAccepted`). @returns its log position */
+  /** Stores one message after `begin`, and never refuses it as `busy`. @returns its log position */
   sendAccepted(content: MessageContent, bornTimestampMs: number, waiter: AppendWaiter): number {
     const { stats, store } = this.#parts
     const topic = this.#topic as Topic

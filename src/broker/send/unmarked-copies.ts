@@ -30,10 +30,10 @@ export class UnmarkedCopies {
   }
 
   /**
-   * Whether RocketMQ has made a copy of this record. Each copy is found only once.
-   * @param isRolled whether to look for a rolled copy, which waits again, instead of the delivered one
+   * Whether RocketMQ has made a copy of this record. Each copy matches only once.
+   * @param isRolled whether to look for a copy that was stored again to wait longer, instead of a delivered one
    */
-  take(record: RecordScan, isRolled = false): boolean {
+  claimCopyOf(record: RecordScan, isRolled = false): boolean {
     const properties = this.#properties
     properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     const identity = identityOf(record, properties, isRolled ? rollTimesOf(properties) + 1 : 0)

@@ -53,7 +53,7 @@ export class TestProducers {
     store.reserve(batch.count * 200)
     for (let index = storedCount; index < (given.cutAfter ?? batch.count); index++)
       store.append(this.#draftOf(queue, batch, index), index === batch.count - 1 ? waiter : undefined, 0)
-    producers.note(queue, batch, offset, storedCount)
+    producers.recordAppend(queue, batch, offset, storedCount)
     return verdict
   }
 

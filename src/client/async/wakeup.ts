@@ -22,16 +22,16 @@ export class Wakeup {
     }
     return new Promise((resolve) => {
       this.#resolve = resolve
-      if (delayMs !== undefined) this.#timer = this.#clock.after(delayMs, this.#end)
+      if (delayMs !== undefined) this.#timer = this.#clock.after(delayMs, this.#endSleep)
     })
   }
 
   wake(): void {
-    if (this.#resolve) this.#end()
+    if (this.#resolve) this.#endSleep()
     else this.#isAwake = true
   }
 
-  readonly #end = (): void => {
+  readonly #endSleep = (): void => {
     this.#timer?.cancel()
     this.#timer = undefined
     const resolve = this.#resolve

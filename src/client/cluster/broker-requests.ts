@@ -43,7 +43,7 @@ export interface EndTransaction {
   readonly halfQueueOffset: number
   /** Commit or rollback bit of `MessageSysFlag`, or 0 for unknown. */
   readonly outcomeFlag: number
-  /** Whether this answers the broker's transaction check. */
+  /** Whether this result is the response to a transaction check by the broker. */
   readonly isCheck: boolean
 }
 
@@ -58,11 +58,11 @@ export class BrokerRequests {
   }
 
   async maxOffset(queue: MessageQueue): Promise<number> {
-    return this.#offset(RequestCode.GET_MAX_OFFSET, queue, {})
+    return this.#requestOffset(RequestCode.GET_MAX_OFFSET, queue, {})
   }
 
   async minOffset(queue: MessageQueue): Promise<number> {
-    return this.#offset(RequestCode.GET_MIN_OFFSET, queue, {})
+    return this.#requestOffset(RequestCode.GET_MIN_OFFSET, queue, {})
   }
 
   /** Returns the offset of the first message that was stored at `timestampMs` or later, or the end of the queue. */
@@ -72,15 +72,15 @@ export class BrokerRequests {
     boundary: Boundary = 'LOWER',
   ): Promise<number> {
     const fields = { timestamp: String(timestampMs), boundaryType: boundary }
-    return this.#offset(RequestCode.SEARCH_OFFSET_BY_TIMESTAMP, queue, fields)
+    return this.#requestOffset(RequestCode.SEARCH_OFFSET_BY_TIMESTAMP, queue, fields)
   }
 
   /** Returns the committed offset of a group, or undefined if there is none. */
   async committedOffset(group: string, queue: MessageQueue): Promise<number | undefined> {
     try {
-      // Without this field, brokers return 0 if the queue's first message is still in memory.
+      // Turn off `setZeroIfNotFound`, or brokers report offset 0 if the first message of the queue is still in memory.
       const fields = { consumerGroup: group, setZeroIfNotFound: 'false' }
-      return await this.#offset(RequestCode.QUERY_CONSUMER_OFFSET, queue, fields)
+      return await this.#requestOffset(RequestCode.QUERY_CONSUMER_OFFSET, queue, fields)
     } catch (error) {
       if (clientErrorOf(error).code === 'notFound') return undefined
       throw error
@@ -94,7 +94,7 @@ export class BrokerRequests {
 
   async commitOffset(group: string, queue: MessageQueue, offset: number): Promise<void> {
     const fields = { consumerGroup: group, commitOffset: String(offset) }
-    await this.#callFor(RequestCode.UPDATE_CONSUMER_OFFSET, queue, fields)
+    await this.#callForQueue(RequestCode.UPDATE_CONSUMER_OFFSET, queue, fields)
   }
 
   /**
@@ -224,8 +224,8 @@ export class BrokerRequests {
     }
   }
 
-  async #offset(code: number, queue: MessageQueue, fields: Record<string, string>): Promise<number> {
-    const response = await this.#callFor(code, queue, fields)
+  async #requestOffset(code: number, queue: MessageQueue, fields: Record<string, string>): Promise<number> {
+    const response = await this.#callForQueue(code, queue, fields)
     const offset = Number(response.extFields.offset ?? Number.NaN)
     if (Number.isSafeInteger(offset)) return offset
     throw new ClientError(
@@ -235,7 +235,7 @@ export class BrokerRequests {
   }
 
   /** Sends a request about a queue. Follows a queue of a static topic that has moved. */
-  async #callFor(
+  async #callForQueue(
     code: number,
     queue: MessageQueue,
     fields: Record<string, string>,
@@ -263,7 +263,7 @@ export class BrokerRequests {
     throw new ClientError('connectionLost', `the address of broker ${brokerName} is unknown`)
   }
 
-  /** Returns the master's address or, while there is no master, that of a slave, which stores offsets for it. */
+  /** Returns the address of the queue's master or, while there is none, of a slave, which also stores offsets. */
   #readableAddressOf(queue: MessageQueue): string {
     const { topic } = queue
     const brokerName = this.#routes.brokerNameOf(queue)

@@ -31,7 +31,7 @@ export interface ClientEvents {
 /** Names of the events for `Client.on`. */
 export type ClientEventName = keyof ClientEvents
 
-const names: Readonly<Record<ClientEventName, true>> = {
+const eventNameSet: Readonly<Record<ClientEventName, true>> = {
   connected: true,
   disconnected: true,
   rebalanced: true,
@@ -40,7 +40,7 @@ const names: Readonly<Record<ClientEventName, true>> = {
   failed: true,
 }
 
-export const EVENT_NAMES: readonly string[] = Object.keys(names)
+export const EVENT_NAMES: readonly string[] = Object.keys(eventNameSet)
 
 /** Listeners of a client, by event. */
 export class EventHub {

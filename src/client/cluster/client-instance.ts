@@ -21,11 +21,8 @@ import { type GroupListener, pushHandlers, type TransactionChecker } from './pus
 import { RouteCache } from './route-cache.ts'
 import { sendOrigin, type ToolOrigin } from './tool-origin.ts'
 
-/**
- * Connection limits. Producers limit unsent data themselves, so this one only closes a connection whose server reads
- * nothing.
- */
-const LIMITS = { ...CLIENT_LIMITS, unreadBytesMax: 32 * 1024 * 1024 }
+/** Connection limits. The limit for unsent data only closes a stuck connection, as producers have their own. */
+const CONNECTION_LIMITS = { ...CLIENT_LIMITS, unreadBytesMax: 32 * 1024 * 1024 }
 
 export interface InstanceOptions {
   readonly host: Host
@@ -43,7 +40,7 @@ export interface InstanceOptions {
 /** State that the producers and consumers of a client share: connections, routes, heartbeats and message ids. */
 export class ClientInstance {
   readonly host: Host
-  /** Unique in the cluster: `ip@name`. */
+  /** This client's id, unique in the cluster: `ip@name`. */
   readonly clientId: string
   readonly turn: Turn
   readonly events: EventHub
@@ -57,7 +54,7 @@ export class ClientInstance {
   readonly replies: PendingReplies
   readonly instruments: Instruments
   readonly #transactionCheckers = new Map<string, TransactionChecker>()
-  readonly #groups = new Map<string, GroupListener>()
+  readonly #groupListeners = new Map<string, GroupListener>()
   /** Pop consumers by group. If a group has several in one client, the latest responds to operator requests. */
   readonly #popConsumers = new Map<string, GroupListener>()
 
@@ -100,28 +97,28 @@ export class ClientInstance {
     this.uniqueKeys = new UniqueKeyMaker(origin)
     this.instruments = new Instruments(clock, instrumentation)
     this.routes.onChanged = ({ topic }) => {
-      for (const listener of this.#groups.values()) listener.routeChanged(topic)
+      for (const listener of this.#groupListeners.values()) listener.routeChanged(topic)
     }
     network.onConnected = (address) => this.heartbeats.connected(address)
     this.replies = new PendingReplies({ clock, random, clientId })
     const listeners = {
       replies: this.replies,
-      groupListener: (group: string) => this.#groups.get(group) ?? this.#popConsumers.get(group),
+      groupListener: (group: string) => this.#groupListeners.get(group) ?? this.#popConsumers.get(group),
       checker: (group: string) => this.#transactionCheckers.get(group),
     }
     network.dispatcher.add(pushHandlers(listeners))
   }
 
-  /** @throws ClientError invalidParameter when this client already has a consumer of the group */
+  /** Registers a group's consumer. @throws ClientError invalidParameter if this client already has one for the group */
   addGroup(group: string, listener: GroupListener): void {
-    if (this.#groups.has(group)) {
+    if (this.#groupListeners.has(group)) {
       throw new ClientError('invalidParameter', `this client already has a consumer of group ${group}`)
     }
-    this.#groups.set(group, listener)
+    this.#groupListeners.set(group, listener)
   }
 
   removeGroup(group: string): void {
-    this.#groups.delete(group)
+    this.#groupListeners.delete(group)
   }
 
   addPopConsumer(group: string, listener: GroupListener): void {
@@ -217,7 +214,7 @@ class Network {
       log,
       turn,
       dispatcher,
-      limits: LIMITS,
+      limits: CONNECTION_LIMITS,
       language: CLIENT_LANGUAGE,
       signer,
       direct: origin && new DirectAddresses(origin.home),
@@ -236,7 +233,7 @@ class Network {
     this.namesrv = new NamesrvList(namesrv, { clock, remoting: this.remoting, log, start })
   }
 
-  /** Requests the cluster info, because the response carries the direct addresses of all brokers. */
+  /** Requests the cluster info, because the response has each broker's internal address (behind port mappings). */
   async #listBrokers({ log }: Host): Promise<void> {
     try {
       await this.namesrv.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })

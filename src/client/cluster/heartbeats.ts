@@ -49,7 +49,7 @@ export class Heartbeats {
   readonly #producerGroups = new Map<string, number>([[SystemGroup.CLIENT_INNER_PRODUCER, 1]])
   readonly #members = new Set<HeartbeatMember>()
   readonly #sentHeartbeats = new WeakMap<RemotingConnection, SentHeartbeat>()
-  #version = 0
+  #heartbeatVersion = 0
   /** Whether heartbeats go to all masters of the cluster, or only to the brokers of this client's topics. */
   #includesAllMasters = false
   #timer: Timer | undefined
@@ -61,12 +61,12 @@ export class Heartbeats {
     this.#routes = routes
     this.#masters = masters
     this.#clientId = clientId
-    this.#timer = clock.after(INTERVAL_MS, this.#beat)
+    this.#timer = clock.after(INTERVAL_MS, this.#sendPeriodically)
   }
 
   addProducerGroup(group: string): void {
     this.#producerGroups.set(group, (this.#producerGroups.get(group) ?? 0) + 1)
-    this.#version++
+    this.#heartbeatVersion++
   }
 
   /** @returns whether this was the last producer of the group */
@@ -74,19 +74,19 @@ export class Heartbeats {
     const left = (this.#producerGroups.get(group) ?? 0) - 1
     if (left > 0) this.#producerGroups.set(group, left)
     else this.#producerGroups.delete(group)
-    this.#version++
+    this.#heartbeatVersion++
     return left <= 0
   }
 
   addMember(member: HeartbeatMember): void {
     this.#members.add(member)
-    this.#version++
+    this.#heartbeatVersion++
   }
 
   /** @returns whether this was the last consumer of its group */
   removeMember(member: HeartbeatMember): boolean {
     const isKnown = this.#members.delete(member)
-    this.#version++
+    this.#heartbeatVersion++
     const { groupName } = member.consumerData()
     return isKnown && [...this.#members].every((other) => other.consumerData().groupName !== groupName)
   }
@@ -97,7 +97,7 @@ export class Heartbeats {
 
   /** Sends a heartbeat to all brokers and waits for the responses. Skips brokers that cannot be reached. */
   async sendToAll(): Promise<void> {
-    this.#version++
+    this.#heartbeatVersion++
     await Promise.all([...this.addresses()].map((address) => this.#tryToReach(address)))
   }
 
@@ -132,8 +132,8 @@ export class Heartbeats {
   async connection(address: string): Promise<RemotingConnection> {
     const connection = await this.#remoting.connection(address)
     const announced = this.#sentHeartbeats.get(connection)
-    if (announced?.version === this.#version) await announced.done
-    else await this.#announce(connection)
+    if (announced?.version === this.#heartbeatVersion) await announced.done
+    else await this.#sendAndRecord(connection)
     return connection
   }
 
@@ -151,8 +151,8 @@ export class Heartbeats {
     this.#timer?.cancel()
   }
 
-  readonly #beat = async (): Promise<void> => {
-    this.#timer = this.#clock.after(INTERVAL_MS, this.#beat)
+  readonly #sendPeriodically = async (): Promise<void> => {
+    this.#timer = this.#clock.after(INTERVAL_MS, this.#sendPeriodically)
     if (this.#includesAllMasters) await this.#masters.refresh()
     await this.sendToAll()
   }
@@ -165,9 +165,9 @@ export class Heartbeats {
     }
   }
 
-  #announce(connection: RemotingConnection): Promise<void> {
+  #sendAndRecord(connection: RemotingConnection): Promise<void> {
     const done = this.#send(connection)
-    this.#sentHeartbeats.set(connection, { version: this.#version, done })
+    this.#sentHeartbeats.set(connection, { version: this.#heartbeatVersion, done })
     return done
   }
 

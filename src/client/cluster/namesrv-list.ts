@@ -31,12 +31,12 @@ export class NamesrvList {
     return this.#servers.addresses
   }
 
-  /** The server that gets the next request. */
+  /** Address of the NameServer that gets the next request. */
   get current(): string {
     return this.#servers.current
   }
 
-  /** Sends further requests to the next server. */
+  /** Switches to the next NameServer for further requests. */
   skip(): void {
     this.#servers.skip()
   }
@@ -50,7 +50,7 @@ export class NamesrvList {
       const { local } = await this.#servers.firstSuccess((address) => this.#remoting.connection(address))
       return local.host
     } catch (error) {
-      throw this.#unreachable('cannot reach any NameServer', error)
+      throw this.#unreachableError('cannot reach any NameServer', error)
     }
   }
 
@@ -62,11 +62,11 @@ export class NamesrvList {
     try {
       return await this.#servers.invoke(command)
     } catch (error) {
-      throw this.#unreachable('no NameServer responds', error)
+      throw this.#unreachableError('no NameServer responds', error)
     }
   }
 
-  #unreachable(problem: string, cause: unknown): ClientError {
+  #unreachableError(problem: string, cause: unknown): ClientError {
     return new ClientError('connectionLost', `${problem}: ${this.addresses.join(';')}`, { cause })
   }
 }

@@ -21,16 +21,16 @@ import {
 const REFRESH_INTERVAL_MS = 30_000
 
 /**
- * A route is dropped after this many regular refreshes that did not find its topic, if it was not used
- * meanwhile. Until then its brokers may come back.
+ * A route is dropped after this many periodic refreshes that did not find its topic, unless it was used meanwhile. It
+ * is not dropped at once, because its brokers may come back.
  */
-const MISSES_MAX = 3
+const ROUTE_MISSES_MAX = 3
 
 /** Longest time that `awaitRoute` waits, and its first pause. Each further pause is twice as long. */
 const AWAIT_MS_MAX = 3000
 const AWAIT_PAUSE_MS = 2
 
-/** A route younger than this is not reloaded, neither after an error nor for waiting sends. */
+/** A route younger than this is considered fresh, and is not reloaded after an error or for waiting sends. */
 const FRESH_MS = 500
 
 /**
@@ -76,7 +76,7 @@ export class RouteCache {
   readonly #namesrv: NamesrvList
   readonly #routes = new Map<string, CachedRoute>()
   readonly #loadedMs = new Map<string, number>()
-  readonly #loading = new Map<string, Promise<TopicRoute>>()
+  readonly #pendingFetches = new Map<string, Promise<TopicRoute>>()
   /** Route reloads in progress that sends are waiting for, by topic. */
   readonly #reloads = new Map<string, Promise<void>>()
   readonly #newTopicTimers = new Map<string, Timer>()
@@ -175,7 +175,7 @@ export class RouteCache {
     this.#sendDelays.set(topic, all)
   }
 
-  /** Whether `loadForSend` has to wait. */
+  /** Whether sends to a topic must wait before they get its route. */
   areSendsDelayed(topic: string): boolean {
     return this.#sendDelays.size > 0 && this.#sendDelays.has(topic)
   }
@@ -200,7 +200,7 @@ export class RouteCache {
   }
 
   /**
-   * Returns the route for sends as soon as a broker of the topic has a master, or this time has passed.
+   * Returns the route for sends as soon as a broker of the topic has a master, or after `timeoutMs`.
    * @throws as `loadForSend`
    */
   async loadWithMaster(topic: string, timeoutMs: number): Promise<TopicRoute> {
@@ -213,7 +213,7 @@ export class RouteCache {
     return route
   }
 
-  /** Called after a message was sent with the template route. Loads the route of the new topic soon. */
+  /** Loads a new topic's route soon. Called after a send that creates the topic through the template route (TBW102). */
   expectNewTopic(topic: string): void {
     if (!this.#newTopicTimers.has(topic)) this.#loadNewTopic(topic, NEW_TOPIC_ATTEMPTS)
   }
@@ -234,8 +234,8 @@ export class RouteCache {
   }
 
   /**
-   * Returns the address of the broker with this id. If there is none, returns that of the next slave
-   * for a slave, or else of the master, or else of any slave.
+   * Returns the address of the broker with this id. Fallbacks, in order: id + 1 if a slave was asked for, the master,
+   * any slave.
    */
   addressOf(brokerName: string, brokerId: number): string | undefined {
     const addresses = this.#addressesOf(brokerName)
@@ -272,10 +272,10 @@ export class RouteCache {
   /** Fetches a route. Parallel calls for one topic share one request. */
   #fetch(topic: string, mayBeNew: boolean): Promise<TopicRoute> {
     const key = mayBeNew ? `new ${topic}` : topic
-    const loading = this.#loading.get(key)
+    const loading = this.#pendingFetches.get(key)
     if (loading) return loading
-    const fetched = this.#requestRoute(topic, mayBeNew).finally(() => this.#loading.delete(key))
-    this.#loading.set(key, fetched)
+    const fetched = this.#requestRoute(topic, mayBeNew).finally(() => this.#pendingFetches.delete(key))
+    this.#pendingFetches.set(key, fetched)
     return fetched
   }
 
@@ -322,7 +322,7 @@ export class RouteCache {
     return cached.route
   }
 
-  /** @throws ClientError badBody if the routes have too many queues. A server must not exhaust the client's heap */
+  /** Counts a route's queues against the limit that protects the heap. @throws ClientError badBody if it is exceeded */
   #countQueues(route: TopicRoute): void {
     const count = this.#queueCount + queueCountOf(route) - queueCountOf(this.#routes.get(route.topic)?.route)
     if (count > this.#queueCountMax) {
@@ -347,7 +347,7 @@ export class RouteCache {
   }
 
   /**
-   * If the topic is not found, its old route stays, because the brokers may come back.
+   * Reloads a topic's route. If the topic is not found, the old route stays, because its brokers may come back.
    * @returns whether a NameServer has responded that it does not have the topic
    */
   async #refresh(topic: string): Promise<boolean> {
@@ -365,7 +365,7 @@ export class RouteCache {
     for (const [topic, cached] of [...this.#routes]) {
       if (this.#isClosed) return
       cached.misses = (await this.#refresh(topic)) ? cached.misses + 1 : 0
-      if (cached.misses < MISSES_MAX) continue
+      if (cached.misses < ROUTE_MISSES_MAX) continue
       this.#queueCount -= queueCountOf(this.#routes.get(topic)?.route)
       this.#routes.delete(topic)
       this.#brokers = undefined

@@ -8,17 +8,17 @@ const TIMEOUT_MS = 3000
 
 /** Identifies an admin tool and its user to each server (docs/tools/audit-log.md#addresses). */
 export interface ToolOrigin {
-  /** The tool's name: `ternmq`, `dashboard` or `mcp`. */
+  /** The admin tool through which the requests are made: `ternmq`, `dashboard` or `mcp`. */
   readonly via: string
   /** IP address of the user for whom the tool acts. Default: it acts for itself. */
   readonly address?: string | undefined
-  /** Key from `originKeyOf`. It proves `address` to servers that have the same inner credentials. */
+  /** Key that proves `address` to servers that share the tool's inner (server-to-server) credentials. */
   readonly key?: string | undefined
   /** Whether the user's permissions depend on `address`. If so, brokers that ignore the address are not used. */
   readonly isRequired?: boolean | undefined
-  /** Whether the origin is not sent, so that servers treat the tool as an application. */
+  /** Whether the tool does not identify itself, so that servers treat it as an ordinary application. */
   readonly isUnstated?: boolean
-  /** Set if the tool runs in the process of a broker. */
+  /** The broker in whose process the tool runs, if any. */
   readonly home?: LocalBroker | undefined
 }
 

@@ -1,6 +1,6 @@
 import {
   ORDER_ENTRIES_MAX,
-  orderedCountsOf,
+  parseOrderTopicConf,
   type QueueData,
   type TopicRouteData,
 } from '../../protocol/body/topic-route-data.ts'
@@ -13,7 +13,7 @@ import { ClientError } from '../client-error.ts'
 /** Maximum number of queues per broker that a producer uses before the topic exists (as DefaultMQProducer). */
 export const NEW_TOPIC_QUEUES = 4
 
-/** Maximum number of queues of a topic over all brokers. A server sets the number, and each takes memory. */
+/** Maximum number of queues of a topic over all brokers, so that a server's route cannot exhaust the memory. */
 const ROUTE_QUEUES_MAX = 4 * TOPIC_QUEUES_MAX
 
 /** Queues of a topic. */
@@ -66,7 +66,7 @@ export function physicalQueues(topic: string, { queueDatas }: TopicRouteData): M
   )
 }
 
-/** Returns the name of the broker that handles a queue. Queues of static topics name none. */
+/** Returns the name of the broker that handles a queue. For a static topic, it comes from the route. */
 export function brokerNameOf(route: TopicRoute | undefined, queue: MessageQueue): string {
   return (isLogicalQueue(queue) ? route?.leaders[queue.queueId] : undefined) ?? queue.brokerName
 }
@@ -85,10 +85,10 @@ export function hasMaster({ data }: TopicRoute): boolean {
   return data.brokerDatas.some(({ brokerAddrs }) => brokerAddrs.has(0))
 }
 
-/** Whether a broker of the topic, or one that keeps its queues while it is down, has no master now. */
+/** Whether any broker group of the topic has no master now, including groups that are down but keep their queues. */
 export function lacksMaster({ data }: TopicRoute): boolean {
   const masterCount = data.brokerDatas.filter(({ brokerAddrs }) => brokerAddrs.has(0)).length
-  return masterCount < Math.max(data.brokerDatas.length, orderedCountsOf(data).length)
+  return masterCount < Math.max(data.brokerDatas.length, parseOrderTopicConf(data).length)
 }
 
 /** Creates the error for a send that has found no master within its time limit. */
@@ -116,12 +116,12 @@ function orderedQueues(topic: string, data: TopicRouteData): MessageQueue[] | un
   if (!data.orderTopicConf) return undefined
   if (data.orderTopicConf.split(';', ORDER_ENTRIES_MAX + 1).length > ORDER_ENTRIES_MAX)
     throw new ClientError('badBody', `the order of topic ${topic} has more than ${ORDER_ENTRIES_MAX} entries`)
-  return queuesOf(topic, orderedCountsOf(data))
+  return queuesOf(topic, parseOrderTopicConf(data))
 }
 
 type QueueCount = readonly [brokerName: string, count: number]
 
-/** @throws ClientError badBody if there are too many */
+/** Builds a topic's queues from the counts per broker. @throws ClientError badBody if there are too many */
 function queuesOf(topic: string, counts: readonly QueueCount[]): MessageQueue[] {
   const tooMany = (found: string, countMax: number): ClientError =>
     new ClientError(

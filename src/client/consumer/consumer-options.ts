@@ -1,16 +1,16 @@
 import { type AllocateStrategy, allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import {
+  booleanRule,
   callback,
   count,
   finiteCount,
   milliseconds,
+  objectRuleOf,
   oneOf,
-  optionsBy,
   type RulesOf,
   required,
   text,
   textOrTexts,
-  yesOrNo,
 } from '../checks.ts'
 import { FILTER_RULE, type Filter, START_RULE, type StartFrom } from '../pull/subscription.ts'
 
@@ -85,16 +85,16 @@ export const CONSUMER_RULES: RulesOf<ConsumerOptions> = {
   topic: textOrTexts,
   filter: FILTER_RULE,
   mode: oneOf('cluster', 'broadcast'),
-  ordered: yesOrNo,
+  ordered: booleanRule,
   from: START_RULE,
   concurrency: count(1),
   strategy: callback,
   retriesMax: count(0),
   suspendMs: milliseconds,
   handlerTimeoutMs: milliseconds,
-  manualAck: yesOrNo,
+  manualAck: booleanRule,
   offsetsFile: text,
-  flow: optionsBy(flowRules),
+  flow: objectRuleOf(flowRules),
   pullBatchMax: finiteCount(1),
   pullSuspendMs: finiteCount(0),
   drainMs: milliseconds,

@@ -45,7 +45,7 @@ export class Consumer {
   #session: PullSession | undefined
   #started: Promise<void> | undefined
   #closing: Promise<void> | undefined
-  #closed: () => void = () => undefined
+  #resolveClosed: () => void = () => undefined
   readonly #whenClosed: Promise<void>
   readonly #onClosed: () => void
 
@@ -61,7 +61,7 @@ export class Consumer {
     this.group = options.group
     this.#onClosed = onClosed
     this.#whenClosed = new Promise((resolve) => {
-      this.#closed = resolve
+      this.#resolveClosed = resolve
     })
     const { clock } = instance.host
     const { ordered = false } = options
@@ -71,7 +71,7 @@ export class Consumer {
     // Subscribe to the group's retry topic, through which failed messages come back.
     if (!this.#isBroadcast)
       subscriptions.push(subscriptionTo(retryTopicOf(this.group), undefined, instance.host))
-    // This starts timers that only `close` ends, so nothing after it may throw.
+    // Creating the assigned queues starts timers that only `close` ends, so nothing after this line may throw.
     this.#assigned = this.#makeAssignedQueues()
     this.#rebalancer = this.#makeRebalancer()
     const retriesMax = options.retriesMax ?? (ordered ? Number.MAX_SAFE_INTEGER : 16)
@@ -286,7 +286,7 @@ export class Consumer {
       if (isJoined) await this.#rebalancer.leave()
     } finally {
       this.#onClosed()
-      this.#closed()
+      this.#resolveClosed()
     }
   }
 

@@ -56,7 +56,7 @@ export class HandlerRunner<Item extends HandledMessage> {
   #startedCount = 0
   #isPumping = false
   #isStopped = false
-  #idle: (() => void) | undefined
+  #onIdle: (() => void) | undefined
 
   constructor(parts: RunnerParts<Item>, settings: RunnerSettings) {
     this.#parts = parts
@@ -111,7 +111,7 @@ export class HandlerRunner<Item extends HandledMessage> {
         }
         const item = this.#parts.source.take()
         if (!item) return
-        this.#start(item)
+        this.#startHandler(item)
       }
     } finally {
       this.#isPumping = false
@@ -129,7 +129,7 @@ export class HandlerRunner<Item extends HandledMessage> {
     if (this.#tasks.size > 0) {
       await new Promise<void>((resolve) => {
         const timer = this.#parts.clock.after(drainMs, resolve)
-        this.#idle = () => {
+        this.#onIdle = () => {
           timer.cancel()
           resolve()
         }
@@ -140,7 +140,7 @@ export class HandlerRunner<Item extends HandledMessage> {
     this.#tasks.clear()
   }
 
-  #start(item: Item): void {
+  #startHandler(item: Item): void {
     const context = new HandlerContext(item, this.#parts.replies)
     const startMs = ++this.#startedCount % TIMING_SAMPLE_RATE === 0 ? this.#parts.clock.monoMs() : undefined
     let result: unknown
@@ -149,10 +149,10 @@ export class HandlerRunner<Item extends HandledMessage> {
         ? this.#runInstrumented(item.message, context)
         : this.#parts.handler(item.message, context)
     } catch (error) {
-      void this.#track(item, context, Promise.reject(error))
+      void this.#awaitHandler(item, context, Promise.reject(error))
       return
     }
-    if (isThenable(result)) void this.#track(item, context, result, startMs)
+    if (isThenable(result)) void this.#awaitHandler(item, context, result, startMs)
     else {
       if (startMs !== undefined) this.#reportDuration(item, startMs)
       this.#parts.settler.succeed(item)
@@ -169,7 +169,7 @@ export class HandlerRunner<Item extends HandledMessage> {
     this.#parts.timed?.(item, this.#parts.clock.monoMs() - startMs)
   }
 
-  async #track(
+  async #awaitHandler(
     item: Item,
     context: HandlerContext,
     result: PromiseLike<unknown>,
@@ -185,12 +185,12 @@ export class HandlerRunner<Item extends HandledMessage> {
     } catch (error) {
       if (this.#tasks.has(task)) await this.#parts.settler.fail(item, error)
     }
-    this.#end(task)
+    this.#endTask(task)
   }
 
-  #end(task: Task<Item>): void {
+  #endTask(task: Task<Item>): void {
     if (!this.#tasks.delete(task)) return
-    if (this.#tasks.size === 0) this.#idle?.()
+    if (this.#tasks.size === 0) this.#onIdle?.()
     this.pump()
   }
 
@@ -209,7 +209,7 @@ export class HandlerRunner<Item extends HandledMessage> {
       const error = new ClientError('timeout', `not handled within ${this.#settings.handlerTimeoutMs} ms`)
       task.context.abort(error)
       void this.#parts.settler.fail(task.item, error)
-      this.#end(task)
+      this.#endTask(task)
     }
     this.#timer = undefined
   }

@@ -2,6 +2,7 @@ import { type AllocateStrategy, allocateAveragely } from '../../protocol/model/a
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { type AbortOptions, abortable } from '../async/abortable.ts'
 import {
+  booleanRule,
   callback,
   check,
   checkGroupName,
@@ -14,7 +15,6 @@ import {
   required,
   signalOf,
   text,
-  yesOrNo,
 } from '../checks.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
@@ -56,10 +56,10 @@ export interface LitePullOptions {
   readonly pullSuspendMs?: number
 }
 
-const rules: RulesOf<LitePullOptions> = {
+const litePullRules: RulesOf<LitePullOptions> = {
   group: required(text),
   from: START_RULE,
-  autoCommit: yesOrNo,
+  autoCommit: booleanRule,
   strategy: callback,
   pullBatchMax: finiteCount(1),
   pullSuspendMs: finiteCount(0),
@@ -94,7 +94,7 @@ export class LitePullConsumer {
    * @throws ClientError invalidParameter for invalid options
    */
   constructor(instance: ClientInstance, options: LitePullOptions, onClosed: () => void = () => undefined) {
-    checkOptions(options, rules)
+    checkOptions(options, litePullRules)
     const { group, from = 'latest', autoCommit = true, strategy = allocateAveragely } = options
     checkGroupName(group)
     this.group = group

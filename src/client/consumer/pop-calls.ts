@@ -16,7 +16,7 @@ import type { ClientInstance } from '../cluster/client-instance.ts'
 import { type DamageListener, type ReceivedMessage, readQueues } from '../message/received-message.ts'
 import type { Subscription } from '../pull/subscription.ts'
 
-/** Time that a response may take in addition to the long poll. */
+/** Time allowed for a pop response, in addition to the long-poll time. */
 const RESPONSE_MS_MAX = 10_000
 
 /** Response codes that mean "no messages" and are no errors. */
@@ -70,8 +70,7 @@ export class PopCalls {
       pollTime: String(pollMs),
       bornTime: String(host.clock.nowMs()),
       initMode: isFromEnd ? '1' : '0',
-      // Only TernMQ brokers use this field. RocketMQ's also return the newest message, or all messages of a young
-      // queue.
+      // Only TernMQ brokers use this field. RocketMQ's give a new group the newest message, or all of a recent queue.
       setZeroIfNotFound: 'false',
       expType: data.expressionType,
       exp: data.subString,
@@ -145,7 +144,7 @@ export class PopCalls {
   }
 }
 
-/** @throws ClientError for an error code; MqError for a damaged header */
+/** Parses the messages of a pop response. @throws ClientError for an error code; MqError for a damaged header */
 function readPopped(
   header: HeaderScan,
   range: { at: number; end: number },

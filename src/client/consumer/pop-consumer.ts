@@ -58,7 +58,7 @@ export interface PopOptions {
   readonly drainMs?: number
 }
 
-const rules: RulesOf<PopOptions> = {
+const popRules: RulesOf<PopOptions> = {
   group: required(text),
   topic: required(text),
   filter: FILTER_RULE,
@@ -69,14 +69,14 @@ const rules: RulesOf<PopOptions> = {
   drainMs: milliseconds,
 }
 
-/** Longest long poll at one broker. It is limited because the topic may be added to other brokers. */
+/** Longest long poll if the topic is on one broker. The limit lets the consumer notice newly added brokers. */
 const POLL_MS_MAX = 15_000
 
-/** Longest long poll for a topic on several brokers. Messages at the other brokers wait that long. */
+/** Longest long poll if the topic is on several brokers, as messages at the other brokers wait meanwhile. */
 const SHARED_POLL_MS_MAX = 500
 
 /** Maximum number of messages that brokers return per pop. */
-const COUNT_MAX = 32
+const POP_COUNT_MAX = 32
 
 /**
  * Fetches messages from all queues of a topic (RocketMQ 5's pop). Queues are not assigned to
@@ -92,17 +92,20 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   readonly #invisibleMs: number
   #isFromEnd: boolean
   /** Fetched, unsettled messages, each with the time at which the client stops tracking it. */
-  readonly #held = new Map<ReceivedMessage, { readonly popped: PoppedMessage; readonly untilMs: number }>()
+  readonly #unsettled = new Map<
+    ReceivedMessage,
+    { readonly popped: PoppedMessage; readonly untilMs: number }
+  >()
   #nextSweepMs = 0
   readonly #onClosed: () => void
   readonly #closed = new AbortController()
-  /** Sleeps between the checks of `run` for whether the topic exists. */
+  /** Lets `run` sleep between its checks of whether the topic exists. */
   readonly #topicWait: Wakeup
-  #work: PopRunner | undefined
+  #runner: PopRunner | undefined
   #closing: Promise<void> | undefined
   /** Round-robin counter that selects the first broker of a fetch. */
   #brokerRotation: number
-  #isKnown = false
+  #hasJoinedGroup = false
   readonly #startMs: number
   #lastPopMs = 0
 
@@ -111,7 +114,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
    * @throws ClientError invalidParameter, subscriptionParseFailed for invalid options
    */
   constructor(instance: ClientInstance, options: PopOptions, onClosed: () => void = () => undefined) {
-    checkOptions(options, rules)
+    checkOptions(options, popRules)
     const { group, topic, filter, invisibleMs = 60_000, from = 'earliest' } = options
     checkGroupName(group)
     this.group = group
@@ -142,7 +145,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     const signal = signalOf(options)
     signal?.throwIfAborted()
     if (this.#closing) throw new ClientError('closed', `the consumer of group ${this.group} is closed`)
-    if (this.#work)
+    if (this.#runner)
       throw new ClientError('invalidParameter', `the consumer of group ${this.group} is already running`)
     const { concurrency, retriesMax } = {
       ...CONSUMER_DEFAULTS,
@@ -151,12 +154,12 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     }
     const settings = { concurrency, retriesMax, invisibleMs: this.#invisibleMs }
     const work = new PopRunner(this.#instance, this, handler, settings)
-    this.#work = work
+    this.#runner = work
     let exists: boolean
     try {
       exists = await abortable(this.#hasTopic(), signal)
     } catch (error) {
-      this.#work = undefined
+      this.#runner = undefined
       throw error
     }
     const abort = (): void => void this.close()
@@ -167,7 +170,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     await this.#closing
   }
 
-  /** @throws ClientError connectionLost */
+  /** Whether the topic exists. @throws ClientError connectionLost */
   async #hasTopic(): Promise<boolean> {
     try {
       await this.#instance.routes.load(this.topic)
@@ -199,17 +202,17 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
    */
   async pull(options: PullOptions = {}): Promise<ReceivedMessage[]> {
     checkOptions(options, PULL_RULES)
-    const { max = COUNT_MAX, waitMs, signal } = options
+    const { max = POP_COUNT_MAX, waitMs, signal } = options
     signal?.throwIfAborted()
     const { clock } = this.#instance.host
     const deadlineMs = waitMs === undefined ? Number.POSITIVE_INFINITY : clock.monoMs() + waitMs
     for (let round = 0; ; round++) {
       if (this.#closed.signal.aborted) return []
       const restMs = Math.max(0, Math.floor(deadlineMs - clock.monoMs()))
-      const taking = this.#popFromBrokers(Math.min(max, COUNT_MAX), restMs, round)
+      const taking = this.#popFromBrokers(Math.min(max, POP_COUNT_MAX), restMs, round)
       const taken = await this.#unlessClosed(abortable(taking, signal), taking)
       this.#forgetExpired()
-      for (const popped of taken) this.#hold(popped, this.#invisibleMs)
+      for (const popped of taken) this.#trackUnsettled(popped, this.#invisibleMs)
       if (taken.length > 0 || restMs === 0) return taken.map(({ message }) => message)
     }
   }
@@ -231,7 +234,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
    * @internal
    */
   isLastAttempt(message: ReceivedMessage): boolean {
-    const held = this.#held.get(message)
+    const held = this.#unsettled.get(message)
     if (!held?.popped.isLastAttempt) return false
     return this.#instance.host.clock.monoMs() < held.untilMs - this.#invisibleMs
   }
@@ -241,7 +244,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
    * @internal
    */
   forget(message: ReceivedMessage): void {
-    this.#held.delete(message)
+    this.#unsettled.delete(message)
   }
 
   /**
@@ -254,7 +257,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     const signal = signalOf(options)
     const popped = this.#poppedMessageOf(message)
     const handle = await abortable(this.#requests.changeInvisible(this.group, popped, delayMs), signal)
-    this.#hold({ ...popped, handle }, delayMs)
+    this.#trackUnsettled({ ...popped, handle }, delayMs)
   }
 
   /**
@@ -271,10 +274,10 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   async #close(drainMs: number): Promise<void> {
     this.#closed.abort()
     this.#topicWait.wake()
-    await this.#work?.stop(drainMs)
+    await this.#runner?.stop(drainMs)
     const isLast = this.#instance.heartbeats.removeMember(this)
     this.#instance.removePopConsumer(this.group, this)
-    this.#held.clear()
+    this.#unsettled.clear()
     if (isLast) await this.#instance.unregister({ consumerGroup: this.group })
     this.#onClosed()
   }
@@ -312,12 +315,12 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
       mqPopTable: this.#waitingByQueue(),
       statusTable: new Map(),
       userConsumerInfo: new Map(),
-      ...(isVerbose && { jstack: this.#work?.runningHandlers() ?? '' }),
+      ...(isVerbose && { jstack: this.#runner?.runningHandlers() ?? '' }),
     }
   }
 
   consumeDirectly(message: ReceivedMessage): Promise<ConsumeMessageDirectlyResult> | undefined {
-    return this.#work?.consumeDirectly(message)
+    return this.#runner?.consumeDirectly(message)
   }
 
   /** Returns no offsets, because a pop consumer has none. */
@@ -333,7 +336,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
 
   #waitingByQueue(): Map<MessageQueue, PopProcessQueueInfo> {
     const counts = new Map<string, { queue: MessageQueue; count: number }>()
-    for (const { queue } of this.#held.keys()) {
+    for (const { queue } of this.#unsettled.keys()) {
       const key = messageQueueKey(queue)
       counts.set(key, { queue, count: (counts.get(key)?.count ?? 0) + 1 })
     }
@@ -352,8 +355,8 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     const { data } = await routes.load(this.#subscription.topic)
     // Stop here, because a closed consumer must not join its group again.
     if (this.#closed.signal.aborted) return []
-    if (!this.#isKnown) {
-      this.#isKnown = true
+    if (!this.#hasJoinedGroup) {
+      this.#hasJoinedGroup = true
       heartbeats.addMember(this)
       this.#instance.addPopConsumer(this.group, this)
     }
@@ -417,9 +420,9 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   }
 
   /** Tracks a fetched message. The broker still accepts its ack for a while after it has become visible again. */
-  #hold(popped: PoppedMessage, forMs: number): void {
+  #trackUnsettled(popped: PoppedMessage, forMs: number): void {
     const untilMs = this.#instance.host.clock.monoMs() + forMs + this.#invisibleMs
-    this.#held.set(popped.message, { popped, untilMs })
+    this.#unsettled.set(popped.message, { popped, untilMs })
   }
 
   /** Forgets messages that were never acknowledged. They are delivered again as new objects. */
@@ -427,11 +430,11 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     const nowMs = this.#instance.host.clock.monoMs()
     if (nowMs < this.#nextSweepMs) return
     this.#nextSweepMs = nowMs + this.#invisibleMs
-    for (const [message, { untilMs }] of this.#held) if (untilMs < nowMs) this.forget(message)
+    for (const [message, { untilMs }] of this.#unsettled) if (untilMs < nowMs) this.forget(message)
   }
 
   #poppedMessageOf(message: ReceivedMessage): PoppedMessage {
-    const held = this.#held.get(message)
+    const held = this.#unsettled.get(message)
     if (held) return held.popped
     check('message', message, receivedMessage)
     throw new ClientError(

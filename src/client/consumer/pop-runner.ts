@@ -48,7 +48,7 @@ export class PopRunner {
   readonly #retrySender: RetrySender
   readonly #replier: Replier
   readonly #runner: HandlerRunner<HandledMessage>
-  readonly #free: Wakeup
+  readonly #handlerFreed: Wakeup
   readonly #settling = new Set<Promise<void>>()
   #waiting: ReceivedMessage[] = []
   #isStopped = false
@@ -62,14 +62,14 @@ export class PopRunner {
     this.#settings = settings
     this.#retrySender = new RetrySender(instance, group, retriesMax)
     this.#replier = new Replier(instance)
-    this.#free = new Wakeup(clock)
+    this.#handlerFreed = new Wakeup(clock)
     this.#runner = new HandlerRunner(
       {
         clock,
         handler,
         instruments: instance.instruments,
         replies: this.#replier,
-        source: { take: () => this.#take() },
+        source: { take: () => this.#takeWaiting() },
         settler: {
           succeed: ({ message }) => this.#settle(message, consumer.ack(message)),
           fail: ({ message }, error) => this.#fail(message, error),
@@ -84,7 +84,7 @@ export class PopRunner {
     while (!this.#isStopped) {
       const max = this.#settings.concurrency - this.#runner.runningCount - this.#settling.size
       if (max <= 0) {
-        await this.#free.sleep()
+        await this.#handlerFreed.sleep()
         continue
       }
       try {
@@ -92,7 +92,7 @@ export class PopRunner {
         this.#runner.pump()
       } catch (error) {
         this.#emitStalled(clientErrorOf(error))
-        await this.#free.sleep(ERROR_DELAY_MS)
+        await this.#handlerFreed.sleep(ERROR_DELAY_MS)
       }
     }
   }
@@ -100,7 +100,7 @@ export class PopRunner {
   /** Stops fetching. Waits for running handlers and for their results to be sent. */
   async stop(drainMs: number): Promise<void> {
     this.#isStopped = true
-    this.#free.wake()
+    this.#handlerFreed.wake()
     for (const message of this.#waiting.splice(0)) this.#settle(message, this.#consumer.postpone(message, 0))
     await this.#runner.stop(drainMs)
     await Promise.all(this.#settling)
@@ -118,7 +118,7 @@ export class PopRunner {
     return this.#runner.consumeDirectly(message, false)
   }
 
-  #take(): HandledMessage | undefined {
+  #takeWaiting(): HandledMessage | undefined {
     const message = this.#waiting.shift()
     return message && { message, failures: 0 }
   }
@@ -130,7 +130,7 @@ export class PopRunner {
       .finally(() => {
         this.#settling.delete(settling)
         this.#consumer.forget(message)
-        this.#free.wake()
+        this.#handlerFreed.wake()
       })
     this.#settling.add(settling)
   }

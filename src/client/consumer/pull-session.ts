@@ -37,9 +37,9 @@ export class PullSession {
   readonly #settler: Settler
   readonly #isManual: boolean
   /** Messages that the program has fetched and not settled. */
-  readonly #held = new Map<ReceivedMessage, CachedMessage>()
+  readonly #unsettled = new Map<ReceivedMessage, CachedMessage>()
   /** Functions that wake waiting calls of `pull`, the oldest first. */
-  readonly #waiting = new Set<() => void>()
+  readonly #waitingPulls = new Set<() => void>()
   #isClosed = false
 
   /** @param isManual whether messages wait for `ack`. Otherwise the next pull acknowledges those before it. */
@@ -52,7 +52,7 @@ export class PullSession {
 
   /** Number of messages that the program has fetched and not settled. */
   get heldCount(): number {
-    return this.#held.size
+    return this.#unsettled.size
   }
 
   /**
@@ -65,7 +65,7 @@ export class PullSession {
     if (!this.#isManual) this.ackAll()
     const deadlineMs = waitMs === undefined ? Number.POSITIVE_INFINITY : this.#clock.monoMs() + waitMs
     for (;;) {
-      const messages = this.#take(max)
+      const messages = this.#takeAvailable(max)
       const restMs = deadlineMs - this.#clock.monoMs()
       if (messages.length > 0 || restMs <= 0 || this.#isClosed) return messages
       await this.#wait(restMs, signal)
@@ -75,16 +75,16 @@ export class PullSession {
 
   /** Called when there may be new messages. */
   readonly wake = (): void => {
-    for (const resolve of [...this.#waiting]) resolve()
+    for (const resolve of [...this.#waitingPulls]) resolve()
   }
 
-  /** @throws ClientError invalidParameter when the message is already settled */
+  /** Acknowledges a message. @throws ClientError invalidParameter if it is already settled */
   ack(message: ReceivedMessage): void {
     this.#settler.succeed(this.#release(message))
   }
 
   ackAll(): void {
-    for (const message of [...this.#held.keys()]) this.ack(message)
+    for (const message of [...this.#unsettled.keys()]) this.ack(message)
   }
 
   /**
@@ -107,7 +107,7 @@ export class PullSession {
 
   /** Makes an unsettled message available to the next `pull`. */
   putBack(message: ReceivedMessage): void {
-    if (this.#held.has(message)) this.#assigned.putBack(this.#release(message), 0)
+    if (this.#unsettled.has(message)) this.#assigned.putBack(this.#release(message), 0)
   }
 
   /** Ends waiting calls of `pull` without messages. */
@@ -116,19 +116,19 @@ export class PullSession {
     this.wake()
   }
 
-  #take(max: number): ReceivedMessage[] {
+  #takeAvailable(max: number): ReceivedMessage[] {
     const messages: ReceivedMessage[] = []
     while (messages.length < max) {
       const cached = this.#assigned.take()
       if (!cached) break
-      this.#held.set(cached.message, cached)
+      this.#unsettled.set(cached.message, cached)
       messages.push(cached.message)
     }
     return messages
   }
 
   #release(message: ReceivedMessage): CachedMessage {
-    const cached = this.#held.get(message)
+    const cached = this.#unsettled.get(message)
     if (!cached) {
       check('message', message, receivedMessage)
       throw new ClientError(
@@ -136,7 +136,7 @@ export class PullSession {
         `message ${message.messageId} is not open: it was settled, or was not fetched by this consumer`,
       )
     }
-    this.#held.delete(message)
+    this.#unsettled.delete(message)
     return cached
   }
 
@@ -145,11 +145,11 @@ export class PullSession {
       const timer = Number.isFinite(restMs) ? this.#clock.after(restMs, () => end()) : undefined
       const end = (): void => {
         timer?.cancel()
-        this.#waiting.delete(end)
+        this.#waitingPulls.delete(end)
         signal?.removeEventListener('abort', end)
         resolve()
       }
-      this.#waiting.add(end)
+      this.#waitingPulls.add(end)
       signal?.addEventListener('abort', end, { once: true })
     })
   }

@@ -32,12 +32,12 @@ const perDeliveryProperties: ReadonlySet<string> = new Set([
   PropertyName.MSG_REGION,
   PropertyName.TRACE_ON,
   PropertyName.CLUSTER,
-  // Brokers set WAIT on their own copies. If it were kept, this copy would be confirmed before a slave has it.
+  // Drop WAIT, which brokers set on their own copies: with it, this copy would be confirmed before a slave has it.
   PropertyName.WAIT,
   ...[PropertyName.TERN_RETRY_GROUP, DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE],
 ])
 
-/** If a retry copy has more property bytes, no failure reason is added: RocketMQ and older releases could refuse it. */
+/** Above this size of a retry's properties, no failure reason is added: RocketMQ and older releases may refuse it. */
 const EXPLAINED_BYTES_MAX = 30_000
 
 /** Why a message has failed. It is stored if the message becomes a dead letter. */
@@ -178,7 +178,7 @@ function retryCopyOf(
     ids: [message.messageId],
     kind: 'message',
     isTimed: false,
-    // The broker moves a message to the dead-letter queue if its count exceeds the maximum.
+    // For a dead letter, send a retry count above the maximum, which makes the broker dead-letter the message.
     reconsumeTimes: delayLevel < 0 ? reconsumeTimesMax + 1 : reconsumeTimes + 1,
     reconsumeTimesMax,
   }

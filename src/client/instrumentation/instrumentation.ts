@@ -10,7 +10,7 @@ export interface SendInfo {
   /** One message, or all messages of a batch. */
   readonly messages: readonly Message[]
   readonly group: string
-  /** `half` is the first step of a transaction. */
+  /** What is sent. `half` is the half message that begins a transaction. */
   readonly kind: 'message' | 'batch' | 'half' | 'request' | 'reply'
   /** Whether the program has chosen the queue. */
   readonly isOrdered: boolean
@@ -60,44 +60,45 @@ export interface HandleEvent extends HandleInfo {
   readonly error?: unknown
 }
 
-/** All instrumentation of a client. Without any, it costs two field reads per message. */
+/** All instrumentation hooks of a client. If there are none, the overhead is two field reads per message. */
 export class Instruments {
   readonly #clock: Clock
-  readonly #all: Instrumentation[]
-  readonly #sends: Channel = channel('ternmq:send')
-  readonly #handlings: Channel = channel('ternmq:handle')
+  readonly #instrumentations: Instrumentation[]
+  readonly #sendChannel: Channel = channel('ternmq:send')
+  readonly #handleChannel: Channel = channel('ternmq:handle')
 
   constructor(clock: Clock, all: readonly Instrumentation[]) {
     this.#clock = clock
-    this.#all = [...all]
+    this.#instrumentations = [...all]
   }
 
   add(one: Instrumentation): void {
-    this.#all.push(one)
+    this.#instrumentations.push(one)
   }
 
   /** Whether sends are observed. */
   get watchesSends(): boolean {
-    return this.#all.length > 0 || this.#sends.hasSubscribers
+    return this.#instrumentations.length > 0 || this.#sendChannel.hasSubscribers
   }
 
   /** Whether handlers are observed. */
   get watchesHandlers(): boolean {
-    return this.#all.length > 0 || this.#handlings.hasSubscribers
+    return this.#instrumentations.length > 0 || this.#handleChannel.hasSubscribers
   }
 
-  /** @param send called with the properties to add to the messages */
+  /** Runs a send with the instrumentation hooks. @param send called with the properties to add to the messages */
   async send<Result>(
     info: SendInfo,
     send: (properties: Readonly<Record<string, string>>) => Promise<Result>,
     resultOf: (result: Result) => SendResult,
   ): Promise<Result> {
     const startMs = this.#clock.monoMs()
-    const observers = this.#all.flatMap((one) => one.sending(info) ?? [])
+    const observers = this.#instrumentations.flatMap((one) => one.sending(info) ?? [])
     const end = (rest: Omit<SendOutcome, 'durationMs'>): void => {
       const outcome = { durationMs: this.#clock.monoMs() - startMs, ...rest }
       for (const observer of observers) observer.ended(outcome)
-      if (this.#sends.hasSubscribers) this.#sends.publish({ ...info, ...outcome } satisfies SendEvent)
+      if (this.#sendChannel.hasSubscribers)
+        this.#sendChannel.publish({ ...info, ...outcome } satisfies SendEvent)
     }
     try {
       const result = await send(Object.assign({}, ...observers.map(({ properties }) => properties)))
@@ -112,8 +113,8 @@ export class Instruments {
   /** Runs a handler, and returns its result or throws its error. */
   handle(info: HandleInfo, run: () => unknown): unknown {
     let inner = run
-    if (this.#handlings.hasSubscribers) inner = () => this.#published(info, run)
-    for (const one of this.#all) {
+    if (this.#handleChannel.hasSubscribers) inner = () => this.#runAndPublish(info, run)
+    for (const one of this.#instrumentations) {
       const next = inner
       inner = () => one.handling(info, next)
     }
@@ -121,14 +122,14 @@ export class Instruments {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#all.map((one) => one.close?.()))
+    await Promise.all(this.#instrumentations.map((one) => one.close?.()))
   }
 
-  async #published(info: HandleInfo, run: () => unknown): Promise<void> {
+  async #runAndPublish(info: HandleInfo, run: () => unknown): Promise<void> {
     const startMs = this.#clock.monoMs()
     const publish = (rest: { error?: unknown }): void => {
       const durationMs = this.#clock.monoMs() - startMs
-      this.#handlings.publish({ ...info, durationMs, ...rest } satisfies HandleEvent)
+      this.#handleChannel.publish({ ...info, durationMs, ...rest } satisfies HandleEvent)
     }
     try {
       await run()

@@ -1,5 +1,5 @@
 import { isThenable } from '../async/thenable.ts'
-import { check, isRecord, objectWith, type Rule } from '../checks.ts'
+import { check, isRecord, objectWithMethods, type Rule } from '../checks.ts'
 import type { HandleInfo, Instrumentation, SendInfo, SendObserver } from './instrumentation.ts'
 
 /** The part of an OpenTelemetry span that the client uses. */
@@ -37,7 +37,8 @@ export interface OpenTelemetryApi<Context> {
 
 const apiRule: Rule = {
   expected: 'the module @opentelemetry/api',
-  accepts: (value) => isRecord(value) && 'trace' in value && objectWith('', 'getTracer').accepts(value.trace),
+  accepts: (value) =>
+    isRecord(value) && 'trace' in value && objectWithMethods('', 'getTracer').accepts(value.trace),
 }
 
 /** The numeric values of OpenTelemetry's SpanKind and SpanStatusCode. */
@@ -53,14 +54,14 @@ export function openTelemetry<Context>(api: OpenTelemetryApi<Context>): Instrume
   check('api', api, apiRule)
   const tracer = api.trace.getTracer('ternmq')
   return {
-    sending: (info) => sending(api, tracer, info),
-    handling: (info, run) => handling(api, tracer, info, run),
+    sending: (info) => traceSend(api, tracer, info),
+    handling: (info, run) => traceHandler(api, tracer, info, run),
   }
 }
 
 type Tracer = ReturnType<OpenTelemetryApi<unknown>['trace']['getTracer']>
 
-function sending<Context>(api: OpenTelemetryApi<Context>, tracer: Tracer, info: SendInfo): SendObserver {
+function traceSend<Context>(api: OpenTelemetryApi<Context>, tracer: Tracer, info: SendInfo): SendObserver {
   const { messages, group, kind } = info
   const topic = messages[0]?.topic ?? ''
   const attributes = {
@@ -78,12 +79,12 @@ function sending<Context>(api: OpenTelemetryApi<Context>, tracer: Tracer, info: 
     properties,
     ended: ({ result, error }) => {
       if (result) span.setAttribute('messaging.message.id', result.messageId)
-      end(span, error)
+      endSpan(span, error)
     },
   }
 }
 
-function handling<Context>(
+function traceHandler<Context>(
   api: OpenTelemetryApi<Context>,
   tracer: Tracer,
   { message, context, group }: HandleInfo,
@@ -103,34 +104,34 @@ function handling<Context>(
   // The cast is needed because the API's tracer accepts only its own context type.
   const start = tracer.startSpan as (name: string, options: SpanOptions, context: Context) => Span
   const span = start.call(tracer, `process ${topic}`, { kind: SpanKind.CONSUMER, attributes }, parent)
-  return api.context.with(api.trace.setSpan(parent, span as never), () => watched(span, run))
+  return api.context.with(api.trace.setSpan(parent, span as never), () => runInSpan(span, run))
 }
 
-function watched(span: Span, run: () => unknown): unknown {
+function runInSpan(span: Span, run: () => unknown): unknown {
   let result: unknown
   try {
     result = run()
   } catch (error) {
-    end(span, error)
+    endSpan(span, error)
     throw error
   }
   if (!isThenable(result)) {
-    end(span, undefined)
+    endSpan(span, undefined)
     return result
   }
   return Promise.resolve(result).then(
     (value) => {
-      end(span, undefined)
+      endSpan(span, undefined)
       return value
     },
     (error: unknown) => {
-      end(span, error)
+      endSpan(span, error)
       throw error
     },
   )
 }
 
-function end(span: Span, error: unknown): void {
+function endSpan(span: Span, error: unknown): void {
   if (error !== undefined) {
     const failure = error instanceof Error ? error : new Error(String(error))
     span.recordException(failure)

@@ -7,7 +7,7 @@ import type { SendResult } from './send-result.ts'
 /** A message in a handler, and how often it failed. */
 export interface HandledMessage {
   readonly message: ReceivedMessage
-  /** Failures of the handler in this process, for messages that are retried without the broker. */
+  /** How often the handler has failed for this message in this process, if it is retried without the broker. */
   readonly failures: number
 }
 

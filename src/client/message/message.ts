@@ -2,7 +2,7 @@
 export interface Message {
   /** Name of the topic. */
   readonly topic: string
-  /** At least one byte. Strings are sent as UTF-8. A buffer must not change until the send is done. */
+  /** The payload, at least one byte. Strings are sent as UTF-8. A buffer must not change until the send is done. */
   readonly body: string | Uint8Array
   /** Tag that consumers can filter by. */
   readonly tag?: string

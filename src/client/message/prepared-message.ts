@@ -16,13 +16,13 @@ import {
 import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import {
+  booleanRule,
   checkTopicName,
   finiteCount,
   invalidValueError,
   isRecord,
   textOrTexts,
   text as textRule,
-  yesOrNo,
 } from '../checks.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { Message } from './message.ts'
@@ -38,7 +38,7 @@ export interface PreparedMessage {
   readonly flag: number
   /** Properties in wire format. May be empty. */
   readonly properties: string
-  /** Ids from the client, one for each message. */
+  /** The message ids that the client has generated, one for each message. */
   readonly ids: readonly string[]
   readonly kind: MessageKind
   /** Whether the message has its own delivery time. It can be recalled until then. */
@@ -109,7 +109,7 @@ export class MessagePreparer {
     this.#options = options
   }
 
-  /** @throws ClientError invalidParameter, messageIllegal when no broker would accept the message */
+  /** Validates and encodes one message. @throws ClientError invalidParameter, messageIllegal */
   one(message: Message, extra: MessageExtra = nothing): PreparedMessage {
     checkMessage(message)
     const { topic } = message
@@ -165,7 +165,7 @@ export class MessagePreparer {
     return { id, flag: flagOf(message), body: this.#bodyOf(message), propertiesBytes }
   }
 
-  /** @throws ClientError messageIllegal when the batch is too large */
+  /** Combines prepared messages into a batch. @throws ClientError messageIllegal if the batch is too large */
   join(topic: string, entries: readonly BatchEntry[], waitStored: boolean): PreparedMessage {
     const body = encodeBatch(entries)
     const { bodyBytesMax } = this.#options
@@ -297,7 +297,7 @@ function groupText(messageGroup: string): string {
 }
 
 function waitText(waitStored: boolean): string {
-  if (typeof waitStored !== 'boolean') throw invalidValueError('waitStored', yesOrNo, waitStored)
+  if (typeof waitStored !== 'boolean') throw invalidValueError('waitStored', booleanRule, waitStored)
   return waitStored ? '' : encodeProperty(PropertyName.WAIT, 'false')
 }
 

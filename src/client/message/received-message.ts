@@ -21,7 +21,7 @@ const properties = new PropertyScan()
 /** Maps the error for a permanently unreadable body to the message that it belongs to. */
 const unreadableBodyErrors = new WeakMap<Error, ReceivedMessage>()
 
-/** Maximum number of nested causes to check. */
+/** How many nested `cause` errors are searched for an unreadable-body error. */
 const CAUSES_MAX = 16
 
 /** Whether a handler failed because the body of its message is damaged. A retry cannot help. */
@@ -40,25 +40,25 @@ export function isUnreadable(message: ReceivedMessage, error: unknown): boolean 
  * body if you keep it for long.
  */
 export class ReceivedMessage {
-  /** The queue that it was read from. For a retried message, a queue of the group's retry topic. */
+  /** The queue that the message was read from. For a retried message, a queue of the group's retry topic. */
   readonly queue: MessageQueue
   readonly queueOffset: number
   /** Offset in the commit log of the broker, in bytes. */
   readonly commitLogOffset: number
   /** Bits of `MessageSysFlag`: compression, transaction state, address types. */
   readonly sysFlag: number
-  /** The `flag` of the sender. */
+  /** The 32-bit `flag` value that the sender has set on the message. */
   readonly flag: number
-  /** When it was sent, by the clock of the sender, in milliseconds since 1970. */
+  /** When the message was sent, by the sender's clock, in milliseconds since 1970. */
   readonly bornMs: number
-  /** When it was stored, by the clock of the broker, in milliseconds since 1970. */
+  /** When the message was stored, by the broker's clock, in milliseconds since 1970. */
   readonly storedMs: number
-  /** How often the group has retried it. */
+  /** How often the consumer group has retried the message. */
   readonly reconsumeTimes: number
   /** Size in the commit log, in bytes. */
   readonly storeSizeBytes: number
   readonly #bytes: Buffer
-  readonly #places: FieldPositions
+  readonly #fieldPositions: FieldPositions
   #body: Buffer | undefined
   #properties: ReadonlyMap<string, string> | undefined
 
@@ -78,10 +78,10 @@ export class ReceivedMessage {
     this.storeSizeBytes = scan.bytes
     this.#bytes = scan.buffer
     const { storeHostAt, bodyAt, bodyEnd, propertiesAt, propertiesEnd } = scan
-    this.#places = { storeHostAt, bodyAt, bodyEnd, propertiesAt, propertiesEnd }
+    this.#fieldPositions = { storeHostAt, bodyAt, bodyEnd, propertiesAt, propertiesEnd }
   }
 
-  /** The topic that it was sent to, also if it comes from the retry topic of the group. */
+  /** The topic that the message was sent to, even if it is delivered from the group's retry topic. */
   get topic(): string {
     const { topic } = this.queue
     return isRetryTopic(topic) ? (this.properties.get(PropertyName.RETRY_TOPIC) ?? topic) : topic
@@ -99,7 +99,7 @@ export class ReceivedMessage {
 
   /** The body as it is stored, possibly compressed (`compressionOf(sysFlag)`). */
   get storedBody(): Buffer {
-    return this.#bytes.subarray(this.#places.bodyAt, this.#places.bodyEnd)
+    return this.#bytes.subarray(this.#fieldPositions.bodyAt, this.#fieldPositions.bodyEnd)
   }
 
   /** The body as UTF-8 text. */
@@ -108,7 +108,7 @@ export class ReceivedMessage {
   }
 
   get properties(): ReadonlyMap<string, string> {
-    const { propertiesAt, propertiesEnd } = this.#places
+    const { propertiesAt, propertiesEnd } = this.#fieldPositions
     this.#properties ??= parseProperties(this.#bytes.toString('utf8', propertiesAt, propertiesEnd))
     return this.#properties
   }
@@ -133,7 +133,7 @@ export class ReceivedMessage {
 
   /** Address of the broker that stored the message. */
   get storeHost(): HostAddress {
-    const { storeHostAt: at } = this.#places
+    const { storeHostAt: at } = this.#fieldPositions
     return (this.sysFlag & MessageSysFlag.STORE_HOST_V6) !== 0
       ? { ip: ipV6TextAt(this.#bytes, at), port: int32At(this.#bytes, at + 16) }
       : { ip: ipV4TextAt(this.#bytes, at), port: int32At(this.#bytes, at + 4) }
@@ -184,20 +184,20 @@ export function readMessages(
   range: RecordRange,
   queue: MessageQueue,
   filter: TagExpression,
-  onDamaged: DamageListener = refuse,
+  onDamaged: DamageListener = throwDamageError,
 ): ReceivedMessage[] {
   const { topic, brokerName, queueId } = queue
   const place = `queue ${queueId} of ${topic} at ${brokerName}`
   return readRecords(bytes, range, filter, { queueOf: () => queue, place, onDamaged })
 }
 
-/** As `readMessages`, for a response with messages of several queues of a broker. */
+/** Parses the messages of a response that covers several queues of one broker. */
 export function readQueues(
   bytes: Buffer,
   range: RecordRange,
   brokerName: string,
   filter: TagExpression,
-  onDamaged: DamageListener = refuse,
+  onDamaged: DamageListener = throwDamageError,
 ): ReceivedMessage[] {
   return readRecords(bytes, range, filter, {
     queueOf: ({ topic, queueId }) => ({ topic, brokerName, queueId }),
@@ -228,7 +228,7 @@ function readRecords(
   return messages
 }
 
-function refuse(error: MqError): never {
+function throwDamageError(error: MqError): never {
   throw error
 }
 

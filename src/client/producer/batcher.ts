@@ -63,7 +63,7 @@ interface OrderedQueueSends {
   batch: Batch | undefined
 }
 
-/** The route of a topic is being loaded. Sends wait for it in their order. */
+/** A running load of a topic's route. Sends wait for it, and keep their order. */
 interface PendingRouteLoad {
   readonly done: Promise<unknown>
   waiting: number
@@ -78,7 +78,7 @@ export class Batcher {
   readonly #parts: BatcherParts
   readonly #limits: Required<LingerOptions>
   readonly #batches = new Map<string, Batch>()
-  readonly #lanes = new Map<string, OrderedQueueSends>()
+  readonly #orderedSendsByQueue = new Map<string, OrderedQueueSends>()
   readonly #pendingRouteLoads = new Map<string, PendingRouteLoad>()
   #count = 0
   #isClosed = false
@@ -105,11 +105,11 @@ export class Batcher {
     if (!mayJoin && (isTimed || !request.selector)) return sender.send(preparer.one(message), request)
     const entry = mayJoin ? preparer.entry(message) : undefined
     const opening = request.selector && this.#pendingRouteLoadOf(message.topic, request.timeoutMs)
-    if (!opening) return this.#put(message, request, entry)
+    if (!opening) return this.#enqueue(message, request, entry)
     opening.waiting++
     try {
       await opening.done
-      return this.#put(message, request, entry)
+      return this.#enqueue(message, request, entry)
     } finally {
       // Later sends must keep waiting until the last waiting one has continued, to preserve the order.
       if (--opening.waiting === 0) this.#pendingRouteLoads.delete(message.topic)
@@ -121,22 +121,20 @@ export class Batcher {
     this.#isClosed = true
     await Promise.allSettled([...this.#pendingRouteLoads.values()].map(({ done }) => done))
     for (const batch of this.#batches.values()) this.#flush(batch)
-    for (const { batch } of this.#lanes.values()) if (batch) this.#flush(batch)
-    if (this.#lanes.size === 0) return
+    for (const { batch } of this.#orderedSendsByQueue.values()) if (batch) this.#flush(batch)
+    if (this.#orderedSendsByQueue.size === 0) return
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve
     })
   }
 
-  /** Whether a message may join a batch. Not if it has a signal or a large body. */
+  /** Whether a message may join a batch. One with an abort signal or a large body may not. */
   #mayJoin({ topic, body }: Message, { signal }: SendRequest): boolean {
     const bytesMax = Math.min(this.#parts.aloneBytesMin, this.#limits.bytesMax)
     return signal === undefined && body.length < bytesMax && !isRetryTopic(topic)
   }
 
-  /**
-   * Returns the topic's pending route load, if any. A selector needs the queues, and there are none without a master.
-   */
+  /** Returns the route load that a send must wait for, if any: a selector needs the queues, which need a master. */
   #pendingRouteLoadOf(topic: string, timeoutMs: number): PendingRouteLoad | undefined {
     const { routes } = this.#parts
     const known = this.#pendingRouteLoads.get(topic)
@@ -147,8 +145,8 @@ export class Batcher {
     return opening
   }
 
-  /** @param entry the message in batch form, or undefined if it must be sent alone, which implies a selector */
-  #put(message: Message, request: SendRequest, entry: BatchEntry | undefined): Promise<SendResult> {
+  /** Queues a message for sending. @param entry its batch form; undefined if it is sent alone, to a selected queue */
+  #enqueue(message: Message, request: SendRequest, entry: BatchEntry | undefined): Promise<SendResult> {
     return new Promise((resolve, reject) => {
       const settle = { resolve, reject }
       if (entry) this.#add(this.#batchOf(message, request), message, entry, settle)
@@ -156,33 +154,33 @@ export class Batcher {
     })
   }
 
-  /** @throws ClientError topicNotExist, and errors of the selector */
-  #laneOf(topic: string, selector: SendSelector): OrderedQueueSends {
+  /** Returns the ordered sends of the selected queue. @throws ClientError topicNotExist, and the selector's errors */
+  #orderedSendsOf(topic: string, selector: SendSelector): OrderedQueueSends {
     const route = this.#parts.routes.get(topic)
     if (route && !hasMaster(route)) throw noMasterError(topic)
     const queue: MessageQueue | undefined = selector(route?.writeQueues ?? [])
     if (!queue) throw new ClientError('topicNotExist', `topic ${topic} does not have the chosen queue`)
     const key = messageQueueKey(queue)
-    const known = this.#lanes.get(key)
+    const known = this.#orderedSendsByQueue.get(key)
     if (known) return known
     const lane: OrderedQueueSends = {
       queue,
-      sends: new SendLane(() => this.#leave(key, lane)),
+      sends: new SendLane(() => this.#removeIdleLane(key, lane)),
       batch: undefined,
     }
-    this.#lanes.set(key, lane)
+    this.#orderedSendsByQueue.set(key, lane)
     return lane
   }
 
-  #leave(key: string, lane: OrderedQueueSends): void {
+  #removeIdleLane(key: string, lane: OrderedQueueSends): void {
     if (lane.batch) return
-    this.#lanes.delete(key)
-    if (this.#lanes.size === 0) this.#onIdle()
+    this.#orderedSendsByQueue.delete(key)
+    if (this.#orderedSendsByQueue.size === 0) this.#onIdle()
   }
 
   #batchOf({ topic, waitStored = true }: Message, request: SendRequest): Batch {
     const { selector, timeoutMs, signal } = request
-    const lane = selector && this.#laneOf(topic, selector)
+    const lane = selector && this.#orderedSendsOf(topic, selector)
     const key = `${topic} ${timeoutMs} ${waitStored}`
     const known = lane ? lane.batch : this.#batches.get(key)
     if (known?.key === key) return known
@@ -219,9 +217,9 @@ export class Batcher {
     const { preparer, sender } = this.#parts
     const { selector, signal } = request
     if (!selector) throw new ClientError('invalidParameter', 'a message without a chosen queue has no lane')
-    // Prepare before creating the lane: if this throws, a lane without sends would never be removed.
+    // Prepare the message first: if that threw later, the queue's empty list of ordered sends would never be removed.
     const prepared = preparer.one(message)
-    const lane = this.#laneOf(message.topic, selector)
+    const lane = this.#orderedSendsOf(message.topic, selector)
     const abort = (): void => reject(signal?.reason)
     signal?.addEventListener('abort', abort, { once: true })
     if (lane.batch) this.#flush(lane.batch)

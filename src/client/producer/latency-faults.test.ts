@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { LatencyFaults, pauseMsOf } from './latency-faults.ts'
+import { avoidanceMsOf, LatencyFaults } from './latency-faults.ts'
 
 describe('pauseMsOf', () => {
   it("uses RocketMQ's table", () => {
@@ -23,14 +23,14 @@ describe('pauseMsOf', () => {
       ],
     ] as const
     for (const [latencyMs = 0, pauseMs] of rows)
-      assert.equal(pauseMsOf(latencyMs), pauseMs, `${latencyMs} ms`)
+      assert.equal(avoidanceMsOf(latencyMs), pauseMs, `${latencyMs} ms`)
   })
 })
 
 describe('LatencyFaults', () => {
   it('avoids a slow broker for some time', () => {
     const faults = new LatencyFaults()
-    faults.note('a', 600, 1000)
+    faults.recordLatency('a', 600, 1000)
     assert.equal(faults.isAvailable('a', 2999), false)
     assert.equal(faults.isAvailable('a', 3000), true)
     assert.equal(faults.isAvailable('b', 1000), true)
@@ -38,9 +38,9 @@ describe('LatencyFaults', () => {
 
   it('does not shorten the pause after a faster send', () => {
     const faults = new LatencyFaults()
-    faults.note('a', 2000, 1000)
-    faults.note('a', 600, 1001)
-    faults.note('a', 10, 1002)
+    faults.recordLatency('a', 2000, 1000)
+    faults.recordLatency('a', 600, 1001)
+    faults.recordLatency('a', 10, 1002)
     assert.equal(faults.isAvailable('a', 5999), false)
     assert.equal(faults.isAvailable('a', 6000), true)
   })

@@ -13,29 +13,30 @@ const avoidanceByLatency = [
  */
 export class LatencyFaults {
   /** Monotonic time until which a broker is avoided. */
-  readonly #untilMs = new Map<string, number>()
+  readonly #avoidedUntilMs = new Map<string, number>()
 
   /**
    * Records a send's latency. A fast send does not shorten the avoidance, because it may have been queued behind slow
    * ones (FaultItem.updateNotAvailableDuration in RocketMQ 5.x).
    */
-  note(address: string, latencyMs: number, nowMs: number): void {
-    const pauseMs = pauseMsOf(latencyMs)
-    if (pauseMs === 0 || nowMs + pauseMs <= (this.#untilMs.get(address) ?? 0)) return
+  recordLatency(address: string, latencyMs: number, nowMs: number): void {
+    const pauseMs = avoidanceMsOf(latencyMs)
+    if (pauseMs === 0 || nowMs + pauseMs <= (this.#avoidedUntilMs.get(address) ?? 0)) return
     // Remove expired entries here, because the address of a removed broker is never looked up again.
-    for (const [other, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(other)
-    this.#untilMs.set(address, nowMs + pauseMs)
+    for (const [other, untilMs] of this.#avoidedUntilMs)
+      if (untilMs <= nowMs) this.#avoidedUntilMs.delete(other)
+    this.#avoidedUntilMs.set(address, nowMs + pauseMs)
   }
 
   isAvailable(address: string, nowMs: number): boolean {
-    if (this.#untilMs.size === 0) return true
-    if ((this.#untilMs.get(address) ?? 0) > nowMs) return false
-    this.#untilMs.delete(address)
+    if (this.#avoidedUntilMs.size === 0) return true
+    if ((this.#avoidedUntilMs.get(address) ?? 0) > nowMs) return false
+    this.#avoidedUntilMs.delete(address)
     return true
   }
 }
 
 /** Returns how long a broker is avoided after a send with this latency. 0: not at all. */
-export function pauseMsOf(latencyMs: number): number {
+export function avoidanceMsOf(latencyMs: number): number {
   return avoidanceByLatency.find((step) => latencyMs >= step.latencyMs)?.pauseMs ?? 0
 }

@@ -17,7 +17,7 @@ export interface SequenceReport {
   readonly producer: string
   /** Number of stored messages, without duplicates. */
   readonly stored: number
-  /** Highest known number of the sequence. */
+  /** The highest sequence number that the producer is known to have used. */
   readonly last: number
   /** Messages that were acknowledged, but are not stored. */
   readonly lost: readonly NumberRange[]
@@ -64,43 +64,44 @@ export class LossAudit {
 
 /** Checks one producer's sequence numbers in one queue. They arrive almost in order, so few gaps are open at a time. */
 class SequenceAudit {
-  readonly #first: number
-  /** One more than the highest stored number. */
+  readonly #firstNumber: number
+  /** One more than the highest stored sequence number. */
   #next: number
-  #settled: number
+  #settledUpTo: number
   #stored = 0
   #consumed = 0
   /** Sequence numbers below `#next` that are not stored. */
-  readonly #absent = new Set<number>()
-  readonly #unsure = new Set<number>()
+  readonly #absentNumbers = new Set<number>()
+  readonly #failedNumbers = new Set<number>()
   readonly #duplicated = new Set<number>()
 
   constructor(first: number) {
-    this.#first = first
+    this.#firstNumber = first
     this.#next = first
-    this.#settled = first - 1
+    this.#settledUpTo = first - 1
   }
 
   add(mark: { number: number; settled: number; unsure: readonly number[] }, isConsumed: boolean): void {
     const { number, settled, unsure } = mark
-    this.#settled = Math.max(this.#settled, settled)
-    for (const each of unsure) this.#unsure.add(each)
-    if (number < this.#first) return
-    if (number < this.#next && !this.#absent.delete(number)) {
+    this.#settledUpTo = Math.max(this.#settledUpTo, settled)
+    for (const each of unsure) this.#failedNumbers.add(each)
+    if (number < this.#firstNumber) return
+    if (number < this.#next && !this.#absentNumbers.delete(number)) {
       this.#duplicated.add(number)
       return
     }
-    for (; this.#next < number; this.#next++) this.#absent.add(this.#next)
+    for (; this.#next < number; this.#next++) this.#absentNumbers.add(this.#next)
     this.#next = Math.max(this.#next, number + 1)
     this.#stored++
     if (isConsumed) this.#consumed++
   }
 
   report(): Omit<SequenceReport, 'producer'> {
-    const last = Math.max(this.#next - 1, this.#settled)
-    const absent = [...this.#absent]
+    const last = Math.max(this.#next - 1, this.#settledUpTo)
+    const absent = [...this.#absentNumbers]
     for (let number = this.#next; number <= last; number++) absent.push(number)
-    const isLost = (number: number): boolean => number <= this.#settled && !this.#unsure.has(number)
+    const isLost = (number: number): boolean =>
+      number <= this.#settledUpTo && !this.#failedNumbers.has(number)
     return {
       stored: this.#stored,
       last,

@@ -23,7 +23,7 @@ const FLUSH_MS = 500
  * in RocketMQ's client.
  */
 const RECORDS_PER_MESSAGE = 100
-const RECORDS_MAX = 2048
+const UNSENT_RECORDS_MAX = 2048
 
 const TIMEOUT_MS = 5000
 
@@ -62,7 +62,7 @@ export class MessageTrace implements Instrumentation {
 
   sending(info: SendInfo): SendObserver {
     const startMs = this.#instance.host.clock.nowMs()
-    return { ended: (outcome) => this.#sent(info, outcome, startMs) }
+    return { ended: (outcome) => this.#recordSend(info, outcome, startMs) }
   }
 
   handling({ message, group, context }: HandleInfo, run: () => unknown): unknown {
@@ -88,7 +88,7 @@ export class MessageTrace implements Instrumentation {
     await this.#sender.close()
   }
 
-  #sent({ messages, group, kind, isOrdered }: SendInfo, outcome: SendOutcome, timeMs: number): void {
+  #recordSend({ messages, group, kind, isOrdered }: SendInfo, outcome: SendOutcome, timeMs: number): void {
     const [first] = messages
     if (!first) return
     const { result, durationMs } = outcome
@@ -114,7 +114,7 @@ export class MessageTrace implements Instrumentation {
   }
 
   #add(record: TraceRecord): void {
-    if (this.#records.length + this.#sendingCount >= RECORDS_MAX) return
+    if (this.#records.length + this.#sendingCount >= UNSENT_RECORDS_MAX) return
     this.#records.push(record)
     if (this.#records.length >= RECORDS_PER_MESSAGE) this.#flush()
     else this.#timer ??= this.#instance.host.clock.after(FLUSH_MS, () => this.#flush())
@@ -141,7 +141,7 @@ export class MessageTrace implements Instrumentation {
   }
 
   async #send(records: readonly TraceRecord[]): Promise<void> {
-    const keys = new Set(records.flatMap(({ messageId, ...rest }) => [messageId, ...wordsOf(rest)]))
+    const keys = new Set(records.flatMap(({ messageId, ...rest }) => [messageId, ...splitKeys(rest)]))
     const body = records.map(encodeTraceRecord).join('')
     const request = { selector: undefined, timeoutMs: TIMEOUT_MS, signal: undefined }
     this.#sendingCount += records.length
@@ -156,7 +156,7 @@ export class MessageTrace implements Instrumentation {
   }
 }
 
-function wordsOf(record: { readonly keys?: string }): string[] {
+function splitKeys(record: { readonly keys?: string }): string[] {
   return (record.keys ?? '').split(' ')
 }
 

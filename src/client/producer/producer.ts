@@ -3,6 +3,7 @@ import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { type AbortOptions, abortable } from '../async/abortable.ts'
 import {
   abortSignal,
+  booleanRule,
   check,
   checkGroupName,
   checkOptions,
@@ -10,13 +11,12 @@ import {
   invalidValueError,
   isRecord,
   milliseconds,
+  objectRuleOf,
   oneOf,
-  optionsBy,
   type RulesOf,
   receivedMessage,
   signalOf,
   text,
-  yesOrNo,
 } from '../checks.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
@@ -95,8 +95,8 @@ export const PRODUCER_RULES: RulesOf<ProducerOptions> = {
   compressBytesMin: count(0),
   compression: oneOf('zlib', 'lz4', 'zstd'),
   bodyBytesMax: count(1),
-  linger: optionsBy(LINGER_RULES),
-  avoidsSlowBrokers: yesOrNo,
+  linger: objectRuleOf(LINGER_RULES),
+  avoidsSlowBrokers: booleanRule,
 }
 
 /** Sends messages. Many sends can be in flight at once. They share one connection per broker. */
@@ -365,7 +365,7 @@ export class Producer {
   }
 }
 
-/** Result of the first message of a batch. */
+/** Converts a batch's result to the send result of its first message. */
 function firstOf({ status, messageIds, offsetMessageIds, queue, queueOffset }: SendBatchResult): SendResult {
   const [messageId = ''] = messageIds
   const [offsetMessageId = ''] = offsetMessageIds

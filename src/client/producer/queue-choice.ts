@@ -46,11 +46,11 @@ export function selectorOf(choice: QueueChoice): QueueSelector | undefined {
     const key: unknown = typeof hashKey === 'number' ? String(hashKey) : hashKey
     check('hashKey', key, text)
     const hash = javaHashCode(String(key))
-    return (queues) => at(queues, Math.abs(hash % queues.length))
+    return (queues) => queueAt(queues, Math.abs(hash % queues.length))
   }
   check('queueIndex', queueIndex, indexRule)
   const index = queueIndex ?? 0
-  return (queues) => at(queues, index % queues.length)
+  return (queues) => queueAt(queues, index % queues.length)
 }
 
 function checkedSelector(select: QueueSelector): QueueSelector {
@@ -64,7 +64,7 @@ function checkedSelector(select: QueueSelector): QueueSelector {
   }
 }
 
-function at(queues: readonly MessageQueue[], index: number): MessageQueue {
+function queueAt(queues: readonly MessageQueue[], index: number): MessageQueue {
   const queue = queues[index]
   if (!queue) throw new ClientError('topicNotExist', 'the topic has no writable queue')
   return queue

@@ -16,14 +16,19 @@ import type { MessageKind, PreparedMessage } from '../message/prepared-message.t
  */
 const HEADER_BYTES = 21
 
-/** Maximum size of the fields that differ between messages, without the properties. */
+/** Maximum size of the send header fields that differ between messages, without the properties. */
 const CHANGING_BYTES_MAX = 160
 
-const letter = (name: string): number => name.charCodeAt(0)
-const [SYS_FLAG, BORN_TIMESTAMP, FLAG, PROPERTIES] = [letter('f'), letter('g'), letter('h'), letter('i')]
-const [RECONSUME_TIMES, RECONSUME_TIMES_MAX, BATCH] = [letter('j'), letter('l'), letter('m')]
+const letterCode = (name: string): number => name.charCodeAt(0)
+const [SYS_FLAG, BORN_TIMESTAMP, FLAG, PROPERTIES] = [
+  letterCode('f'),
+  letterCode('g'),
+  letterCode('h'),
+  letterCode('i'),
+]
+const [RECONSUME_TIMES, RECONSUME_TIMES_MAX, BATCH] = [letterCode('j'), letterCode('l'), letterCode('m')]
 
-const codes: Readonly<Record<MessageKind, number>> = {
+const requestCodesByKind: Readonly<Record<MessageKind, number>> = {
   message: RequestCode.SEND_MESSAGE_V2,
   batch: RequestCode.SEND_BATCH_MESSAGE,
   reply: RequestCode.SEND_REPLY_MESSAGE_V2,
@@ -99,7 +104,12 @@ export class SendFrameWriter {
     if (kind === 'batch') at = putField(buffer, at, BATCH, 'true')
     if (properties.length > 0) at = putProperties(buffer, at, properties)
     if (this.#signer) at = putSignature(buffer, headerAt + HEADER_BYTES, at, this.#signer, body)
-    putHeader(buffer, headerAt, { code: codes[kind], opaque: request.opaque, flag: request.flag, end: at })
+    putHeader(buffer, headerAt, {
+      code: requestCodesByKind[kind],
+      opaque: request.opaque,
+      flag: request.flag,
+      end: at,
+    })
     body.copy(buffer, at)
     putInt32(buffer, frameAt, at - frameAt - 4 + body.length)
     putInt32(buffer, frameAt + 4, (SerializeType.ROCKETMQ << 24) | (at - headerAt))

@@ -15,8 +15,8 @@ export class SendGate {
   readonly #limits: GateLimits
   readonly #waiting: GateEntry[] = []
   #waitingAt = 0
-  #count = 0
-  #bytes = 0
+  #inFlightCount = 0
+  #inFlightBytes = 0
   #isReleasing = false
 
   constructor(limits: GateLimits) {
@@ -25,7 +25,7 @@ export class SendGate {
 
   /** Number of sends in flight. */
   get count(): number {
-    return this.#count
+    return this.#inFlightCount
   }
 
   /** Number of waiting sends. */
@@ -39,8 +39,8 @@ export class SendGate {
   }
 
   leave(entry: GateEntry): void {
-    this.#count--
-    this.#bytes -= entry.bytes
+    this.#inFlightCount--
+    this.#inFlightBytes -= entry.bytes
     // Avoid recursion: if a send ends while it is being started, the running loop starts the next ones.
     if (this.#isReleasing) return
     this.#isReleasing = true
@@ -59,13 +59,16 @@ export class SendGate {
 
   /** Whether a send fits the limits. One that alone exceeds the size limit waits until no other is in flight. */
   #hasRoom(entry: GateEntry): boolean {
-    if (this.#count === 0) return true
-    return this.#count < this.#limits.countMax && this.#bytes + entry.bytes <= this.#limits.bytesMax
+    if (this.#inFlightCount === 0) return true
+    return (
+      this.#inFlightCount < this.#limits.countMax &&
+      this.#inFlightBytes + entry.bytes <= this.#limits.bytesMax
+    )
   }
 
   #begin(entry: GateEntry): void {
-    this.#count++
-    this.#bytes += entry.bytes
+    this.#inFlightCount++
+    this.#inFlightBytes += entry.bytes
     entry.begin()
   }
 }

@@ -9,7 +9,7 @@ export class SendLane {
     this.#onIdle = onIdle
   }
 
-  /** @param send must not reject */
+  /** Queues a send behind the earlier ones. @param send must not reject */
   add(send: () => Promise<void>): void {
     this.#waiting.push(send)
     if (!this.#isBusy) void this.#run()

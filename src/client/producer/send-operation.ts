@@ -44,7 +44,7 @@ export interface SendPort {
   /** Returns a topic's send route if it is cached and sends to the topic need not wait. */
   cachedRoute(topic: string): PublishRoute | undefined
   /**
-   * Selects the queue to send to. While the broker has no master, returns the error to throw at the timeout.
+   * Selects the queue to send to. If its broker has no master, returns the error to throw should the send time out.
    * @throws ClientError topicNotExist when there is no queue
    */
   target(
@@ -57,14 +57,14 @@ export interface SendPort {
     connection: RemotingConnection,
     target: SendTarget,
     message: PreparedMessage,
-    number: RequestNumber,
+    number: RequestIdentity,
   ): void
   recordLatency(target: SendTarget, latencyMs: number): void
   /** Called when the operation has ended or was aborted before its start. */
   leave(entry: GateEntry): void
 }
 
-export interface RequestNumber {
+export interface RequestIdentity {
   readonly opaque: number
   readonly isOneway: boolean
 }
@@ -83,11 +83,11 @@ abstract class BaseSendOperation<Value> implements GateEntry {
   protected readonly request: SendRequest
   protected deadlineMs = 0
   protected target: SendTarget | undefined
-  /** Whether the queue comes from the template route. The topic may already exist, with fewer queues. */
+  /** Whether the queue was taken from the template route (TBW102), although the topic may exist with fewer queues. */
   protected isQueueGuessed = false
   protected isSettled = false
   #settle: PromiseSettlers<Value>
-  #abort: (() => void) | undefined
+  #removeAbortListener: (() => void) | undefined
 
   constructor(
     port: SendPort,
@@ -100,7 +100,7 @@ abstract class BaseSendOperation<Value> implements GateEntry {
     this.request = request
     this.bytes = message.body.length + message.properties.length + 256
     this.#settle = settle
-    if (request.signal) this.#listen(request.signal)
+    if (request.signal) this.#rejectOnAbort(request.signal)
   }
 
   begin(): void {
@@ -157,9 +157,9 @@ abstract class BaseSendOperation<Value> implements GateEntry {
 
   /**
    * Retries with a reloaded route, because a slave may become the master.
-   * @param error the error to fail with if the time limit passes first
+   * @param error the error to fail with if the time limit expires first
    * @param former the master that refused the message. If it is still the master, the send fails
-   * @param isFirst whether the route may predate the NameServer's notice that the master is gone
+   * @param isFirst whether the route may be older than the NameServer's removal of the master
    */
   protected awaitMaster(error: ClientError, former?: SendTarget, isFirst = true): void {
     const { clock, routes } = this.port
@@ -203,7 +203,7 @@ abstract class BaseSendOperation<Value> implements GateEntry {
   }
 
   /** Rejects at once when the signal aborts. The in-flight count is released when the current attempt ends. */
-  #listen(signal: AbortSignal): void {
+  #rejectOnAbort(signal: AbortSignal): void {
     const abort = (): void => {
       if (this.isSettled) return
       this.#end()
@@ -214,12 +214,12 @@ abstract class BaseSendOperation<Value> implements GateEntry {
       return
     }
     signal.addEventListener('abort', abort, { once: true })
-    this.#abort = () => signal.removeEventListener('abort', abort)
+    this.#removeAbortListener = () => signal.removeEventListener('abort', abort)
   }
 
   #end(): void {
     this.isSettled = true
-    this.#abort?.()
+    this.#removeAbortListener?.()
   }
 }
 

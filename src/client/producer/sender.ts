@@ -13,7 +13,7 @@ import { SendFrameWriter } from './send-frame.ts'
 import { type GateEntry, type GateLimits, SendGate } from './send-gate.ts'
 import {
   OnewayOperation,
-  type RequestNumber,
+  type RequestIdentity,
   SendOperation,
   type SendPort,
   type SendRequest,
@@ -39,11 +39,11 @@ export class Sender implements SendPort {
   readonly #instance: ClientInstance
   readonly #options: SenderOptions
   readonly #gate: SendGate
-  readonly #faults = new LatencyFaults()
+  readonly #latencyFaults = new LatencyFaults()
   readonly #publishRoutes = new WeakMap<TopicRoute, PublishRoute>()
   readonly #writer: SendFrameWriter
   #isClosed = false
-  #idle: (() => void) | undefined
+  #onIdle: (() => void) | undefined
 
   constructor(instance: ClientInstance, options: SenderOptions) {
     this.#instance = instance
@@ -91,13 +91,13 @@ export class Sender implements SendPort {
     this.#isClosed = true
     if (this.pendingCount === 0) return
     await new Promise<void>((resolve) => {
-      this.#idle = resolve
+      this.#onIdle = resolve
     })
   }
 
   leave(entry: GateEntry): void {
     this.#gate.leave(entry)
-    if (this.pendingCount === 0) this.#idle?.()
+    if (this.pendingCount === 0) this.#onIdle?.()
   }
 
   cachedRoute(topic: string): PublishRoute | undefined {
@@ -117,10 +117,10 @@ export class Sender implements SendPort {
     avoided: string | undefined,
   ): SendTarget | ClientError {
     const { topic, writeQueues } = view.route
-    // Check this before calling the selector, which would get no queues.
+    // Check for a master before calling the selector, which would get no queues without one.
     if (!hasMaster(view.route)) return noMasterError(topic)
     const queue = selector?.(writeQueues)
-    const target = queue ? view.targetOf(queue) : view.next(avoided, this.#faults, this.clock.monoMs())
+    const target = queue ? view.targetOf(queue) : view.next(avoided, this.#latencyFaults, this.clock.monoMs())
     if (target) return target
     const chosen = queue && this.routes.brokerNameOf(queue)
     if (chosen !== undefined && view.isWithoutMaster(chosen)) return noMasterError(topic, chosen)
@@ -139,7 +139,7 @@ export class Sender implements SendPort {
     connection: RemotingConnection,
     target: SendTarget,
     message: PreparedMessage,
-    { opaque, isOneway }: RequestNumber,
+    { opaque, isOneway }: RequestIdentity,
   ): void {
     const { fields: targetFields } = target
     const request = { opaque, flag: isOneway ? 2 : 0, nowMs: this.clock.nowMs(), targetFields }
@@ -149,6 +149,6 @@ export class Sender implements SendPort {
 
   recordLatency(target: SendTarget, latencyMs: number): void {
     if (!this.#options.isAvoidingSlow) return
-    this.#faults.note(target.address, latencyMs, this.clock.monoMs())
+    this.#latencyFaults.recordLatency(target.address, latencyMs, this.clock.monoMs())
   }
 }

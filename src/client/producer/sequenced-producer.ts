@@ -1,4 +1,4 @@
-import { SEQUENCE, sequenceText, UNSURE_MAX } from '../../protocol/message/sequence-mark.ts'
+import { FAILED_SENDS_MAX, SEQUENCE, sequenceText } from '../../protocol/message/sequence-mark.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { invalidValueError, isRecord } from '../checks.ts'
 import type { Message } from '../message/message.ts'
@@ -17,31 +17,33 @@ interface IssuedSequenceNumber {
 /** Sequence of one producer in one queue. */
 class QueueSequence {
   readonly #producer: string
-  #last = 0
+  #lastNumber = 0
   #settled = 0
-  /** Sequence numbers above `#settled` whose sends have ended. */
-  readonly #ended = new Set<number>()
+  /** Sequence numbers whose sends have ended while a send with a lower number is still running. */
+  readonly #endedNumbers = new Set<number>()
   /** Sequence numbers of failed sends, kept until a stored message has reported them. */
-  readonly #unsure = new Set<number>()
+  readonly #failedNumbers = new Set<number>()
 
   constructor(producer: string) {
     this.#producer = producer
   }
 
   take(): IssuedSequenceNumber {
-    const number = ++this.#last
-    const all = [...this.#unsure].filter((each) => each <= this.#settled).sort((one, other) => one - other)
-    const unsure = all.slice(0, UNSURE_MAX)
-    // Failed numbers that do not fit into this message are reported by a later one.
-    const settled = (all[UNSURE_MAX] ?? this.#settled + 1) - 1
+    const number = ++this.#lastNumber
+    const all = [...this.#failedNumbers]
+      .filter((each) => each <= this.#settled)
+      .sort((one, other) => one - other)
+    const unsure = all.slice(0, FAILED_SENDS_MAX)
+    // Sequence numbers of failed sends that do not fit into this message are reported by a later message.
+    const settled = (all[FAILED_SENDS_MAX] ?? this.#settled + 1) - 1
     return { number, unsure, text: sequenceText({ producer: this.#producer, number, settled, unsure }) }
   }
 
   ended({ number, unsure }: IssuedSequenceNumber, isStored: boolean): void {
-    if (isStored) for (const each of unsure) this.#unsure.delete(each)
-    else this.#unsure.add(number)
-    this.#ended.add(number)
-    while (this.#ended.delete(this.#settled + 1)) this.#settled++
+    if (isStored) for (const each of unsure) this.#failedNumbers.delete(each)
+    else this.#failedNumbers.add(number)
+    this.#endedNumbers.add(number)
+    while (this.#endedNumbers.delete(this.#settled + 1)) this.#settled++
   }
 }
 
@@ -66,7 +68,7 @@ export class SequencedProducer {
     this.id = id
   }
 
-  /** @throws as `Producer.send` */
+  /** Sends a message with the next sequence number of its queue. @throws as `Producer.send` */
   async send(message: Message, options: SendOptions = {}): Promise<SendResult> {
     checkMessage(message)
     if (!isRecord(options)) throw invalidValueError('options', { expected: 'an object' }, options)

@@ -31,12 +31,12 @@ import { PRODUCER_RULES, Producer, type ProducerOptions, type SendOptions } from
  */
 export type TransactionOutcome = 'commit' | 'rollback' | 'unknown'
 
-/** Argument of the local transaction. */
+/** The argument that the function for the local transaction receives. */
 export interface Transaction {
   /** The message id. Store it with your data to look up the result in `check`. */
   readonly transactionId: string
   readonly message: Message
-  /** Position of the message at the broker. It is not delivered yet. */
+  /** Where the broker has stored the half message, which is not delivered yet. */
   readonly stored: SendResult
 }
 
@@ -81,7 +81,7 @@ const outcomeFlags: Readonly<Record<TransactionOutcome, number>> = {
   unknown: 0,
 }
 
-const rules: RulesOf<TransactionProducerOptions> = {
+const transactionRules: RulesOf<TransactionProducerOptions> = {
   ...PRODUCER_RULES,
   group: required(text),
   check: required(callback),
@@ -110,7 +110,7 @@ export class TransactionProducer implements TransactionChecker {
     options: TransactionProducerOptions,
     onClosed: () => void = () => undefined,
   ) {
-    checkOptions(options, rules)
+    checkOptions(options, transactionRules)
     const { group } = options
     checkGroupName(group)
     this.#instance = instance
@@ -153,7 +153,7 @@ export class TransactionProducer implements TransactionChecker {
     const transactionId = stored.messageId
     const result = await this.#execute({ transactionId, message, stored }, execute)
     const { offset } = parseOffsetMessageId(stored.offsetMessageId)
-    await this.#end(brokerName, undefined, {
+    await this.#sendOutcome(brokerName, undefined, {
       producerGroup: this.group,
       topic: message.topic,
       messageId: transactionId,
@@ -179,7 +179,7 @@ export class TransactionProducer implements TransactionChecker {
       const fields = { group: this.group, messageId: message.messageId, error: messageOf(error) }
       this.#instance.host.log.warn(fields, 'checking a transaction failed; the broker will check again')
     }
-    await this.#end(request.brokerName, request.address, {
+    await this.#sendOutcome(request.brokerName, request.address, {
       producerGroup: this.group,
       topic: message.topic,
       messageId: message.messageId,
@@ -216,7 +216,7 @@ export class TransactionProducer implements TransactionChecker {
   }
 
   /** Sends the transaction's result. If that fails, the broker checks the transaction later. */
-  async #end(brokerName: string, address: string | undefined, end: EndTransaction): Promise<void> {
+  async #sendOutcome(brokerName: string, address: string | undefined, end: EndTransaction): Promise<void> {
     const { routes, brokers, host } = this.#instance
     const master = routes.masterOf(brokerName) ?? address
     try {

@@ -56,7 +56,7 @@ export class AssignedQueues {
   readonly #leaving = new Map<string, { readonly queue: ProcessQueue; readonly done: Promise<void> }>()
   readonly #listener: PullListener
   readonly #counts = new ConsumeCounts()
-  readonly #ends: LatestOffsets
+  readonly #latestOffsets: LatestOffsets
   #persistTimer: Timer | undefined
   #lockTimer: Timer | undefined
   #removeListener: () => void = () => undefined
@@ -66,7 +66,7 @@ export class AssignedQueues {
   constructor(parts: AssignedQueuesParts) {
     this.#parts = parts
     const { brokers, events, host } = parts.instance
-    this.#ends = new LatestOffsets(brokers)
+    this.#latestOffsets = new LatestOffsets(brokers)
     this.#listener = {
       pulled: (queue, messages, nextOffset) => this.#pulled(queue, messages, nextOffset),
       committed: (queue, offset) => parts.offsets.markCommitted(queue.queue, offset),
@@ -76,7 +76,7 @@ export class AssignedQueues {
         events.emit('stalled', { group: parts.group, queue: queue.queue, error }),
     }
     if (parts.isAutoCommitting) {
-      this.#persistTimer = host.clock.after(PERSIST_INTERVAL_MS, this.#persistAgain)
+      this.#persistTimer = host.clock.after(PERSIST_INTERVAL_MS, this.#persistPeriodically)
     }
     if (parts.locks) {
       this.#lockTimer = host.clock.after(LOCK_RENEWAL_MS, this.#renewLocks)
@@ -135,8 +135,12 @@ export class AssignedQueues {
    */
   async recordEndOffsets(topic: string, queues: readonly MessageQueue[]): Promise<void> {
     if (startIn(topic, this.#parts.start).at !== 'latest') return
-    checkQueueCount(this.#parts.instance.host, 'start at the end of', this.#ends.count + queues.length)
-    await this.#ends.note(topic, queues)
+    checkQueueCount(
+      this.#parts.instance.host,
+      'start at the end of',
+      this.#latestOffsets.count + queues.length,
+    )
+    await this.#latestOffsets.recordEndOffsets(topic, queues)
   }
 
   /**
@@ -150,11 +154,11 @@ export class AssignedQueues {
     const lost = [...this.#active].filter(
       ([key, { queue }]) => queue.queue.topic === topic && !wantedKeys.has(key),
     )
-    const dropped = lost.map(([key]) => this.#drop(key))
-    // An ordered queue is removed only when its handler is done, and the other queues must not wait for that.
+    const dropped = lost.map(([key]) => this.#dropQueue(key))
+    // Wait only without locks: an ordered queue is removed when its handler ends, which must not delay the others.
     if (!this.#parts.locks) await Promise.all(dropped)
     const missing = wanted.filter((queue) => !this.#active.has(messageQueueKey(queue)))
-    return this.#add(subscription, missing)
+    return this.#addQueues(subscription, missing)
   }
 
   /** Continues a queue at another offset. Its unsettled messages are forgotten. */
@@ -174,13 +178,13 @@ export class AssignedQueues {
   /** Marks a message as done. */
   settle(cached: CachedMessage): void {
     this.#parts.deliveries.settle(cached)
-    this.#release(cached.queue)
+    this.#endHandling(cached.queue)
   }
 
   /** Makes a message available again after the delay. */
   putBack(cached: CachedMessage, delayMs: number): void {
     if (!this.#isClosed) this.#parts.deliveries.putBack(cached, delayMs)
-    this.#release(cached.queue)
+    this.#endHandling(cached.queue)
   }
 
   /** Stops pulling and providing messages until `resume`. Running handlers continue. */
@@ -232,7 +236,7 @@ export class AssignedQueues {
     return this.#parts.offsets.write(new Map(active.map(({ queue }) => [queue.queue, queue.commitOffset])))
   }
 
-  #release(queue: ProcessQueue): void {
+  #endHandling(queue: ProcessQueue): void {
     queue.handling--
     if (queue.handling === 0) queue.onIdle()
   }
@@ -241,7 +245,7 @@ export class AssignedQueues {
     this.#parts.deliveries.offer(queue, queue.add(messages, nextOffset))
   }
 
-  async #add(subscription: Subscription, queues: readonly MessageQueue[]): Promise<boolean> {
+  async #addQueues(subscription: Subscription, queues: readonly MessageQueue[]): Promise<boolean> {
     const { locks } = this.#parts
     const free = queues.filter((queue) => !this.#leaving.has(messageQueueKey(queue)))
     const held = locks && (await locks.lock(free)).held
@@ -251,7 +255,8 @@ export class AssignedQueues {
         const offset = await this.#firstOffset(queue)
         if (offset === undefined || this.#isClosed) return false
         const key = messageQueueKey(queue)
-        // Skip a queue that the application, a strategy or a route lists twice. Nothing would stop its first pull loop.
+        // Skip a queue that is listed twice, because a second pull loop would replace the first, which would never
+        // stop.
         if (!this.#active.has(key)) this.#begin(subscription, queue, offset, held?.get(key))
         return true
       }),
@@ -284,7 +289,7 @@ export class AssignedQueues {
       const first =
         point.at === 'time'
           ? await brokers.searchOffset(queue, point.timestampMs)
-          : await this.#ends.startOf(queue)
+          : await this.#latestOffsets.startOf(queue)
       // Commit the start offset, or the queue's next consumer would start at a later end and skip messages.
       if (isAutoCommitting) await offsets.write(new Map([[queue, first]]))
       return first
@@ -300,25 +305,25 @@ export class AssignedQueues {
    * @param isOurs false if another client already has it. Its offset and its lock are not changed
    *   then.
    */
-  #drop(key: string, isOurs = true): Promise<void> {
+  #dropQueue(key: string, isOurs = true): Promise<void> {
     const active = this.#active.get(key)
     if (!active) return Promise.resolve()
     this.#active.delete(key)
-    const done = this.#leave(active, isOurs).finally(() => {
+    const done = this.#releaseQueue(active, isOurs).finally(() => {
       this.#leaving.delete(key)
-      this.#forget(active.queue.queue)
+      this.#forgetQueue(active.queue.queue)
     })
     this.#leaving.set(key, { queue: active.queue, done })
     return done
   }
 
-  #forget(queue: MessageQueue): void {
+  #forgetQueue(queue: MessageQueue): void {
     this.#parts.offsets.forget?.(queue)
     for (const other of this.#active.values()) if (other.queue.queue.topic === queue.topic) return
     this.#counts.forget(queue.topic)
   }
 
-  async #leave({ queue, loop }: Active, isOurs: boolean): Promise<void> {
+  async #releaseQueue({ queue, loop }: Active, isOurs: boolean): Promise<void> {
     const { offsets, locks, onDropped, isAutoCommitting } = this.#parts
     queue.isDropped = true
     loop.wake()
@@ -344,12 +349,12 @@ export class AssignedQueues {
     if (this.#parts.isAutoCommitting) await this.#parts.offsets.write(new Map([[queue.queue, offset]]))
   }
 
-  readonly #persistAgain = async (): Promise<void> => {
+  readonly #persistPeriodically = async (): Promise<void> => {
     const { clock } = this.#parts.instance.host
     // Commit only locked queues: without the lock, another client may already be further ahead.
     await this.#commit([...this.#active.values()].filter(({ queue }) => queue.lockedUntilMs > clock.monoMs()))
     if (!this.#isClosed) {
-      this.#persistTimer = clock.after(PERSIST_INTERVAL_MS, this.#persistAgain)
+      this.#persistTimer = clock.after(PERSIST_INTERVAL_MS, this.#persistPeriodically)
     }
   }
 
@@ -402,7 +407,7 @@ export class AssignedQueues {
     if (this.#isClosed) return
     const lost = [...response.denied].filter((key) => this.#active.has(key))
     // Drop the lost queues. Their next owner, even this client, must continue at the committed offset.
-    for (const key of lost) void this.#drop(key, false)
+    for (const key of lost) void this.#dropQueue(key, false)
     if (lost.length > 0) onLockLost()
     const isSure = [...this.#active.values()].every(({ queue }) => queue.lockedUntilMs > clock.monoMs())
     this.#lockTimer?.cancel()

@@ -8,14 +8,14 @@ const SAMPLE_INTERVAL_MS = 10_000
 const HOUR_SAMPLES = 61
 const MINUTE_MS = 60_000
 
-/** A topic's consume counters, which only grow. They cost one addition per message. */
+/** A topic's consume counters, which only grow. Updating them costs one addition per message. */
 export class TopicCounts {
   succeeded = 0
   failed = 0
   pulls = 0
   pulledMessages = 0
   pulledMs = 0
-  /** Number of timed handlers, and their total duration. */
+  /** Number of handlers whose duration was sampled. `timedMs` is their total duration. */
   timedHandlers = 0
   timedMs = 0
 }
@@ -56,8 +56,12 @@ export class ConsumeCounts {
   sample(topic: string, nowMs: number): void {
     const known = this.#topics.get(topic)
     if (!known) return
-    keep(known.recent, known.counts, { nowMs, intervalMs: SAMPLE_INTERVAL_MS, countMax: RATE_SAMPLES })
-    keep(known.hour, known.counts, { nowMs, intervalMs: MINUTE_MS, countMax: HOUR_SAMPLES })
+    addSampleIfDue(known.recent, known.counts, {
+      nowMs,
+      intervalMs: SAMPLE_INTERVAL_MS,
+      countMax: RATE_SAMPLES,
+    })
+    addSampleIfDue(known.hour, known.counts, { nowMs, intervalMs: MINUTE_MS, countMax: HOUR_SAMPLES })
   }
 
   statusTable(nowMs: number): Map<string, ConsumeStatus> {
@@ -65,7 +69,7 @@ export class ConsumeCounts {
   }
 }
 
-function keep(
+function addSampleIfDue(
   samples: Sample[],
   counts: TopicCounts,
   { nowMs, intervalMs, countMax }: { nowMs: number; intervalMs: number; countMax: number },

@@ -31,7 +31,7 @@ export class ConcurrentDeliveries implements DeliveryQueue {
   readonly #clock: Clock
   readonly #timers = new Set<Timer>()
   #waiting: CachedMessage[] = []
-  #at = 0
+  #headIndex = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -43,10 +43,10 @@ export class ConcurrentDeliveries implements DeliveryQueue {
   }
 
   take(): CachedMessage | undefined {
-    while (this.#at < this.#waiting.length) {
-      const cached = this.#waiting[this.#at++] as CachedMessage
+    while (this.#headIndex < this.#waiting.length) {
+      const cached = this.#waiting[this.#headIndex++] as CachedMessage
       if (!cached.queue.isDropped) {
-        if (this.#at >= 4096) this.#compact()
+        if (this.#headIndex >= 4096) this.#compact()
         return cached
       }
     }
@@ -83,19 +83,19 @@ export class ConcurrentDeliveries implements DeliveryQueue {
     for (const timer of this.#timers) timer.cancel()
     this.#timers.clear()
     this.#waiting = []
-    this.#at = 0
+    this.#headIndex = 0
   }
 
   #putFirst(cached: CachedMessage): void {
-    if (this.#at > 0) this.#waiting[--this.#at] = cached
+    if (this.#headIndex > 0) this.#waiting[--this.#headIndex] = cached
     else this.#waiting.unshift(cached)
     this.onReady()
   }
 
   #compact(): void {
-    if (this.#at === 0) return
-    this.#waiting = this.#at === this.#waiting.length ? [] : this.#waiting.slice(this.#at)
-    this.#at = 0
+    if (this.#headIndex === 0) return
+    this.#waiting = this.#headIndex === this.#waiting.length ? [] : this.#waiting.slice(this.#headIndex)
+    this.#headIndex = 0
   }
 }
 

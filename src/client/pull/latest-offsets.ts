@@ -14,13 +14,13 @@ export class LatestOffsets {
     this.#brokers = brokers
   }
 
-  /** Number of queues whose ends are stored, in all topics. */
+  /** Number of queues whose end offsets are recorded, in all topics. */
   get count(): number {
     return [...this.#topics.values()].reduce((sum, { size }) => sum + size, 0)
   }
 
   /** Records the current end offsets of the queues that are not known yet. */
-  async note(topic: string, queues: readonly MessageQueue[]): Promise<void> {
+  async recordEndOffsets(topic: string, queues: readonly MessageQueue[]): Promise<void> {
     const ends = this.#topics.get(topic) ?? new Map<string, Promise<number | undefined>>()
     this.#topics.set(topic, ends)
     for (const queue of queues) {

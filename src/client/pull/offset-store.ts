@@ -16,7 +16,7 @@ export interface OffsetStore {
    */
   read(queue: MessageQueue): Promise<number | undefined>
   /**
-   * Stores offsets. Unchanged ones cost nothing.
+   * Stores offsets, and skips unchanged ones.
    * @returns the first error, which is also logged. Failed offsets are written with the next call.
    */
   write(offsets: ReadonlyMap<MessageQueue, number>): Promise<ClientError | undefined>
@@ -31,7 +31,7 @@ type OffsetRequests = Pick<BrokerRequests, 'committedOffset' | 'commitOffset' | 
 
 interface CommittedOffset {
   readonly offset: number
-  /** The master that received the offset. A later master may not have got it in time. */
+  /** Address of the master that received the commit. A successor may lack it, and so needs the commit again. */
   readonly master: string | undefined
 }
 
@@ -40,7 +40,7 @@ export class RemoteOffsetStore implements OffsetStore {
   readonly #brokers: OffsetRequests
   readonly #group: string
   readonly #log: Logger
-  readonly #written = new Map<string, CommittedOffset>()
+  readonly #committedOffsets = new Map<string, CommittedOffset>()
   /** Topics for which a broker has an offset of the group. */
   readonly #topicsWithOffset = new Set<string>()
 
@@ -53,7 +53,7 @@ export class RemoteOffsetStore implements OffsetStore {
   async read(queue: MessageQueue): Promise<number | undefined> {
     const offset = await this.#brokers.committedOffset(this.#group, queue)
     if (offset !== undefined) this.markCommitted(queue, offset)
-    else this.#written.delete(messageQueueKey(queue))
+    else this.#committedOffsets.delete(messageQueueKey(queue))
     return offset
   }
 
@@ -69,22 +69,22 @@ export class RemoteOffsetStore implements OffsetStore {
   }
 
   markCommitted(queue: MessageQueue, offset: number): void {
-    this.#written.set(messageQueueKey(queue), { offset, master: this.#brokers.masterAddress(queue) })
+    this.#committedOffsets.set(messageQueueKey(queue), { offset, master: this.#brokers.masterAddress(queue) })
   }
 
   forget(queue: MessageQueue): void {
-    this.#written.delete(messageQueueKey(queue))
+    this.#committedOffsets.delete(messageQueueKey(queue))
     this.#topicsWithOffset.delete(queue.topic)
   }
 
   async #writeOne(queue: MessageQueue, offset: number): Promise<ClientError | undefined> {
     const key = messageQueueKey(queue)
     const master = this.#brokers.masterAddress(queue)
-    const written = this.#written.get(key)
+    const written = this.#committedOffsets.get(key)
     if (written?.offset === offset && written.master === master) return undefined
     try {
       await this.#brokers.commitOffset(this.#group, queue, offset)
-      this.#written.set(key, { offset, master })
+      this.#committedOffsets.set(key, { offset, master })
       this.#topicsWithOffset.add(queue.topic)
       return undefined
     } catch (error) {

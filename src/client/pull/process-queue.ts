@@ -21,7 +21,7 @@ export interface CachedMessage {
   readonly number: number
   /** Whether the message is done, with any result. */
   isSettled: boolean
-  /** Failures of its handler in this process, for messages that are retried without the broker. */
+  /** How often the handler has failed for this message in this process, if it is retried without the broker. */
   failures: number
 }
 
@@ -50,11 +50,11 @@ export class ProcessQueue {
   /** Running number of the first entry in `#cached`. */
   #firstNumber = 0
   #lastOffset = 0
-  #head = 0
-  #count = 0
-  #bytes = 0
-  #settled = 0
-  #settledSeen = 0
+  #firstUnsettledIndex = 0
+  #unsettledCount = 0
+  #unsettledBytes = 0
+  #settledCount = 0
+  #lastSeenSettledCount = 0
   /** Time of the last pull, and of the last settled message as noticed by pulls, in milliseconds since 1970. */
   #lastPullMs: number
   #lastSettledMs: number
@@ -74,19 +74,21 @@ export class ProcessQueue {
 
   /** Number of unsettled messages. */
   get count(): number {
-    return this.#count
+    return this.#unsettledCount
   }
 
   /** The offset to commit. All messages before it are settled. */
   get commitOffset(): number {
-    return this.#cached[this.#head]?.message.queueOffset ?? this.nextOffset
+    return this.#cached[this.#firstUnsettledIndex]?.message.queueOffset ?? this.nextOffset
   }
 
   get isFull(): boolean {
     const { countMax, bytesMax, spanMax } = this.#limits
-    if (this.#count === 0) return false
+    if (this.#unsettledCount === 0) return false
     return (
-      this.#count >= countMax || this.#bytes >= bytesMax || this.nextOffset - this.commitOffset >= spanMax
+      this.#unsettledCount >= countMax ||
+      this.#unsettledBytes >= bytesMax ||
+      this.nextOffset - this.commitOffset >= spanMax
     )
   }
 
@@ -103,9 +105,9 @@ export class ProcessQueue {
     this.#lastOffset = messages.at(-1)?.queueOffset ?? this.#lastOffset
     for (const cached of added) {
       this.#cached.push(cached)
-      this.#bytes += cached.message.storeSizeBytes
+      this.#unsettledBytes += cached.message.storeSizeBytes
     }
-    this.#count += added.length
+    this.#unsettledCount += added.length
     this.nextOffset = nextOffset
     return added
   }
@@ -115,13 +117,14 @@ export class ProcessQueue {
     if (cached.isSettled) return
     const wasFull = this.isFull
     cached.isSettled = true
-    this.#settled++
-    this.#count--
-    this.#bytes -= cached.message.storeSizeBytes
+    this.#settledCount++
+    this.#unsettledCount--
+    this.#unsettledBytes -= cached.message.storeSizeBytes
     this.#cached[cached.number - this.#firstNumber] = undefined
-    while (this.#head < this.#cached.length && !this.#cached[this.#head]) this.#head++
-    if (this.#head === this.#cached.length) this.#forget(this.#head)
-    else if (this.#head >= 1024) this.#forget(this.#head)
+    while (this.#firstUnsettledIndex < this.#cached.length && !this.#cached[this.#firstUnsettledIndex])
+      this.#firstUnsettledIndex++
+    if (this.#firstUnsettledIndex === this.#cached.length) this.#dropSettledEntries(this.#firstUnsettledIndex)
+    else if (this.#firstUnsettledIndex >= 1024) this.#dropSettledEntries(this.#firstUnsettledIndex)
     if (wasFull && !this.isFull) this.onRoom()
   }
 
@@ -135,10 +138,10 @@ export class ProcessQueue {
   info(nowMs: number, lock: { isLocked: boolean; lastLockMs: number }): ProcessQueueInfo {
     this.#updateLastSettledTime(nowMs)
     return {
-      cachedMsgCount: this.#count,
-      cachedMsgMaxOffset: this.#count === 0 ? 0 : this.#lastOffset,
-      cachedMsgMinOffset: this.#count === 0 ? 0 : this.commitOffset,
-      cachedMsgSizeInMiB: Math.floor(this.#bytes / 1024 ** 2),
+      cachedMsgCount: this.#unsettledCount,
+      cachedMsgMaxOffset: this.#unsettledCount === 0 ? 0 : this.#lastOffset,
+      cachedMsgMinOffset: this.#unsettledCount === 0 ? 0 : this.commitOffset,
+      cachedMsgSizeInMiB: Math.floor(this.#unsettledBytes / 1024 ** 2),
       commitOffset: this.commitOffset,
       droped: this.isDropped,
       lastConsumeTimestamp: this.#lastSettledMs,
@@ -153,15 +156,15 @@ export class ProcessQueue {
   }
 
   #updateLastSettledTime(nowMs: number): void {
-    if (this.#settled === this.#settledSeen) return
-    this.#settledSeen = this.#settled
+    if (this.#settledCount === this.#lastSeenSettledCount) return
+    this.#lastSeenSettledCount = this.#settledCount
     this.#lastSettledMs = nowMs
   }
 
-  #forget(count: number): void {
+  #dropSettledEntries(count: number): void {
     this.#firstNumber += count
     if (count === this.#cached.length) this.#cached = []
     else this.#cached.splice(0, count)
-    this.#head = 0
+    this.#firstUnsettledIndex = 0
   }
 }

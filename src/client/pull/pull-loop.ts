@@ -19,7 +19,7 @@ const ERROR_DELAY_MS = 1000
 /** Delay after a pull that returned at once without messages. */
 const EMPTY_DELAY_MS = 100
 
-/** Time that a response may take in addition to the long poll. RocketMQ has 15 s and 30 s in total. */
+/** Time allowed for a pull response, in addition to the long poll. RocketMQ also allows 15 s, or 30 s in total. */
 const RESPONSE_MS_MAX = 15_000
 
 export interface PullSettings {
@@ -27,7 +27,7 @@ export interface PullSettings {
   readonly batchMax: number
   /** How long the broker holds a pull request without new messages. */
   readonly suspendMs: number
-  /** Uses LITE_PULL_MESSAGE, with the filter in each request. */
+  /** Whether pulls use the request LITE_PULL_MESSAGE, which carries the filter each time. */
   readonly isLite: boolean
   /** Whether pulls carry the offset to commit. */
   readonly isCommitting: boolean
@@ -153,7 +153,7 @@ export class PullLoop {
   #pull(connection: RemotingConnection, commitOffset: number): Promise<PullResponse> {
     const { suspendMs, isLite } = this.#parts.settings
     const code = isLite ? RequestCode.LITE_PULL_MESSAGE : RequestCode.PULL_MESSAGE
-    const extFields = this.#fields(commitOffset)
+    const extFields = this.#pullHeaderFields(commitOffset)
     return new Promise((resolve, reject) => {
       connection.request({ code, extFields }, suspendMs + RESPONSE_MS_MAX, {
         responded: (header, bodyAt, bodyEnd) => {
@@ -168,7 +168,7 @@ export class PullLoop {
     })
   }
 
-  #fields(commitOffset: number): Record<string, string> {
+  #pullHeaderFields(commitOffset: number): Record<string, string> {
     const { group, queue, settings, subscription } = this.#parts
     const { topic, queueId } = queue.queue
     const flags =
@@ -190,7 +190,7 @@ export class PullLoop {
     }
   }
 
-  /** @throws ClientError for an unexpected response code; MqError for damaged data */
+  /** Parses a pull response. @throws ClientError for an unexpected response code; MqError for damaged data */
   #read(header: HeaderScan, bodyAt: number, bodyEnd: number, connection: RemotingConnection): PullResponse {
     const { queue, instance, subscription } = this.#parts
     const { code } = header

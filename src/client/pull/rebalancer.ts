@@ -191,7 +191,7 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
     return delayMs
   }
 
-  /** @returns the delay until the next attempt */
+  /** Handles a failed rebalance of a topic. @returns the delay until the next attempt */
   #failed({ topic }: Subscription, error: unknown): number {
     const isAbsent = clientErrorOf(error).code === 'topicNotExist'
     const fields = { group: this.#settings.group, topic, error: messageOf(error) }
@@ -250,8 +250,8 @@ export class Rebalancer implements HeartbeatMember, GroupListener {
   }
 
   /**
-   * Loads a topic's route, and delays this client's sends to it until the queue ends are known, so that the consumer
-   * misses none of them.
+   * Loads a topic's route. This client's sends to the topic wait until the queues' end offsets are recorded, so that
+   * the consumer misses none of them.
    */
   #loadRoute(topic: string): Promise<void> {
     const isNew = !this.#seenTopics.has(topic)

@@ -28,7 +28,7 @@ export interface Subscription {
   readonly data: SubscriptionData
 }
 
-/** Matches a tag that looks like a pattern, a list or SQL. It is not refused, because any tag is valid. */
+/** Matches a tag that looks like a pattern, a list or SQL. Such a tag is probably a mistake, but is still valid. */
 const ODD_TAG = /[*,|<>=]|&&|\s(AND|OR|IN|IS|BETWEEN)\s/
 
 function oddTagText(tag: string): string {
@@ -38,7 +38,7 @@ function oddTagText(tag: string): string {
   )
 }
 
-/** @throws ClientError invalidParameter, subscriptionParseFailed */
+/** Builds a subscription from a topic and a filter. @throws ClientError invalidParameter, subscriptionParseFailed */
 export function subscriptionTo(
   topic: string,
   filter: Filter | undefined,

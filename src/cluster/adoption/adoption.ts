@@ -40,8 +40,11 @@ export class Adoption {
           : this.#join(keeper, holders))
       const isFirst = [...catalogue.all(GROUPS)].length === 1 && catalogue.isKeeper
       await this.#waitUntilApplied()
-      await this.#change([...holders.keys()], (key, id) => key.isKnown || key.dispute(holders.get(id) ?? []))
-      await this.#change(
+      await this.#editKeys(
+        [...holders.keys()],
+        (key, id) => key.isKnown || key.dispute(holders.get(id) ?? []),
+      )
+      await this.#editKeys(
         await this.#unrecordedKeys(),
         (key) => this.#isUnrecorded(key.section, key.name) && key.adopt(isFirst),
       )
@@ -70,7 +73,7 @@ export class Adoption {
       for (const key of keys) {
         const id = disputeKey(kind, key)
         const [edit, groups] = [new KeyConflictEdit(catalogue, draft, id, log), holders.get(id)]
-        // Record a conflict instead of adopting, because the catalogue does not know the joined groups' defaults.
+        // Record a conflict instead of adopting the key, as joined groups may use defaults that the catalogue lacks.
         if (groups?.includes(catalogue.group) && !edit.isKnown) edit.dispute(groups)
         else edit.adopt(false)
       }
@@ -100,7 +103,7 @@ export class Adoption {
     return ids
   }
 
-  /** Whether no catalogue entry covers a local key. A deletion that is not applied yet must not be undone. */
+  /** Whether the catalogue lacks a local key. False if it has a deletion of the key that is not applied here yet. */
   #isUnrecorded({ kind, placement }: CatalogueSection<unknown>, key: string): boolean {
     const { applied, log } = this.#participant.broker.catalogue.table
     const entry = log.entry(kind.name, key)
@@ -109,9 +112,9 @@ export class Adoption {
     return entry.text === undefined || !placement.isHere(valueIn(kind, entry))
   }
 
-  async #change(ids: readonly string[], edit: (key: KeyConflictEdit, id: string) => void): Promise<void> {
+  async #editKeys(ids: readonly string[], edit: (key: KeyConflictEdit, id: string) => void): Promise<void> {
     const { broker, link } = this.#participant
-    // Bypass `Catalogue.change`, which would wait until this adoption releases its hold.
+    // Bypass `Catalogue.change`, which would deadlock: changes at this broker wait until this adoption ends.
     const changes = new SharedChanges(broker, link)
     for await (const part of this.#batchesOf(ids))
       await changes.run((draft: CatalogueDraft) => {

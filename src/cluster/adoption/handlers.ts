@@ -37,7 +37,7 @@ export function adoptionHandlers(own: CatalogueParticipant): HandlersByCode {
   return {
     ...atLeader(LIST_VERSIONS, ({ cursor }) => versions.page(cursor)),
     ...atLeader(CHECK_TRUST, ({ group }) => {
-      // Use an empty copy, because this broker's own can belong to another catalogue.
+      // Pass an empty catalogue copy, because this broker's own copy can belong to another catalogue.
       const groups = new GroupCalls(own.membership.peers, () => new EntryLog())
       return group === catalogue.group ? {} : groups.call(group, CHECK_TRUST, { group }, WAIT_MS)
     }),

@@ -49,12 +49,12 @@ export class KeyConflictEdit {
 
   /**
    * Imports the group's value into the catalogue, or records a conflict so that the group keeps it.
-   * @param isFirst whether this is the first adopted group, so that no other has shown the key to be absent
+   * @param isFirst whether this is the first group to join, so that no other group is known to lack the key
    */
   adopt(isFirst: boolean): void {
     if (this.#conflictingGroups.includes(this.#group)) return
-    if (!this.#agrees(isFirst)) this.dispute([this.#group])
-    else if (this.#localValue !== undefined) this.#record(this.#merged(false), this.#conflictingGroups)
+    if (!this.#agreesWithCatalogue(isFirst)) this.dispute([this.#group])
+    else if (this.#localValue !== undefined) this.#record(this.#mergedValue(false), this.#conflictingGroups)
   }
 
   dispute(groups: readonly string[]): void {
@@ -63,7 +63,7 @@ export class KeyConflictEdit {
     })
   }
 
-  /** @throws MqError refused */
+  /** Resolves the key's conflict as an operator has chosen. @throws MqError refused */
   resolve(resolution: Resolution): void {
     if (this.#conflictingGroups.length === 0) return
     if (resolution === 'delete') this.#delete()
@@ -72,7 +72,7 @@ export class KeyConflictEdit {
       const obstacle = this.section.obstacle?.(this.name)
       if (obstacle !== undefined) throw new MqError('refused', obstacle)
       if (resolution === 'yield' && this.#catalogueValue !== undefined)
-        this.#record(this.#merged(false), this.#otherConflictingGroups)
+        this.#record(this.#mergedValue(false), this.#otherConflictingGroups)
     }
   }
 
@@ -80,7 +80,7 @@ export class KeyConflictEdit {
     return this.#conflictingGroups.filter((group) => group !== this.#group)
   }
 
-  #agrees(isFirst: boolean): boolean {
+  #agreesWithCatalogue(isFirst: boolean): boolean {
     const [section, local, recorded] = [this.section, this.#localValue, this.#catalogueValue]
     const { placement } = section
     if (local === undefined) return recorded === undefined || placement?.isHere(recorded) === false
@@ -90,8 +90,8 @@ export class KeyConflictEdit {
 
   #keepLocalValue(): void {
     const { placement } = this.section
-    const value = this.#merged(this.#conflictingGroups.includes(this.#group))
-    // For data that is placed on groups, the other groups stay in conflict: they must add their own queues.
+    const value = this.#mergedValue(this.#conflictingGroups.includes(this.#group))
+    // For data with a part per group, such as topics, the other groups stay in conflict until they add their queues.
     if (value !== undefined) this.#record(value, placement ? this.#otherConflictingGroups : [])
     else if (!placement) this.#delete()
   }
@@ -106,7 +106,7 @@ export class KeyConflictEdit {
     this.#draft.delete(kind, this.name)
   }
 
-  #merged(prevails: boolean): unknown {
+  #mergedValue(prevails: boolean): unknown {
     const [local, recorded] = [this.#localValue, this.#catalogueValue]
     const { placement } = this.section
     if (placement) return local === undefined ? recorded : placement.merge(recorded, local, prevails)

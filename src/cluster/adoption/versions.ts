@@ -8,7 +8,7 @@ import { DISPUTES, disputeKey, parseDisputeKey } from '../../protocol/catalogue/
 
 const PAGE_KEYS = 500
 
-/** Maximum number of open listings. Interrupted commands never close theirs. */
+/** Maximum number of open paged key listings. A limit is needed as interrupted commands never close theirs. */
 const LISTINGS_MAX = 8
 
 /** Returns a digest that is equal for two values that adoption treats as the same. */
@@ -40,7 +40,7 @@ export class VersionList {
     this.#catalogue = catalogue
   }
 
-  /** @throws MqError notFound */
+  /** Returns the next page of keys with their value digests. @throws MqError notFound for an unknown cursor */
   page(cursor: number | undefined): VersionPage {
     const ids = cursor === undefined ? this.#allIds() : this.#listings.get(cursor)
     if (!ids) throw new MqError('notFound', 'the comparison was interrupted. Repeat the command')
@@ -53,11 +53,11 @@ export class VersionList {
       versions: page.flatMap((id) => this.#versionOf(id) ?? []),
       cursor: isFull ? this.#lastCursor : undefined,
       placedKinds: [...this.#catalogue.sections].flatMap(([kind, { placement }]) => (placement ? kind : [])),
-      sealId: this.#sealId,
+      sealId: this.#encryptionKeyId,
     }
   }
 
-  get #sealId(): string | undefined {
+  get #encryptionKeyId(): string | undefined {
     const users = this.#catalogue.sections.get(USERS.name) as CatalogueSection<UserEntry> | undefined
     const [name = ''] = users?.keys() ?? []
     return users?.local(name)?.secret.split(':')[0]

@@ -9,7 +9,7 @@ import { statusesIn } from './survey.ts'
 const RETRY_MS_MIN = 25
 const RETRY_MS_MAX = 500
 
-/** Longer than a normal start. After it, the reason for waiting is logged, or a broker that need not wait serves. */
+/** Once a start takes this long, the broker logs why it waits, or serves with an outdated catalogue if it may. */
 const NORMAL_START_MS = 1500
 
 /**
@@ -29,7 +29,7 @@ export class CatalogueAdmission {
   /** The catalogue copy's epoch when the required revision was set. Undefined before that. */
   #requiredRevisionEpoch: string | undefined
   #isUnregistered = false
-  #logged: string | undefined
+  #loggedProblem: string | undefined
 
   constructor(own: CatalogueParticipant, scope: Scope) {
     const { broker, membership } = own
@@ -38,7 +38,9 @@ export class CatalogueAdmission {
     this.#joinDecision = new CatalogueJoinDecision(own)
     this.#epochAtStart = broker.catalogue.position.epoch
     this.#mayServeOutdated = membership.wasCleared || membership.settings.startWithoutCatalogue
-    scope.every(NORMAL_START_MS, () => (this.#mayServeOutdated ? this.#serveOutdated() : this.#log()))
+    scope.every(NORMAL_START_MS, () =>
+      this.#mayServeOutdated ? this.#serveOutdated() : this.#logWaitReason(),
+    )
   }
 
   async run(): Promise<void> {
@@ -102,7 +104,7 @@ export class CatalogueAdmission {
     const ahead = (await remote.sampleBrokers()).find(
       ({ group, position }) => group !== catalogue.group && keeper.isBehind(position),
     )
-    // A forced keeper change begins a new epoch, and then it is fine that other groups are ahead.
+    // Groups that are ahead are a problem only within the same epoch. A forced keeper change begins a new one.
     if (ahead && catalogue.position.epoch === this.#epochAtStart)
       throw mustWaitError(
         `${ahead.group} has revision ${ahead.position.head}, which this keeper lacks. This store is an older backup, or another group has taken over. See: ternmq cluster recover-catalogue`,
@@ -126,7 +128,7 @@ export class CatalogueAdmission {
     return { revision, isFinal: true }
   }
 
-  /** Asks this group's members while the keeper is unavailable. One that kept running has every confirmed change. */
+  /** Asks this group's members for the catalogue revision while the keeper is down. A running one has all changes. */
   async #requiredRevisionFromGroup(keeperProblem: string): Promise<RequiredRevision> {
     const { broker, cluster, groups } = this.#participant
     const vouches = (status: CatalogueStatus): boolean =>
@@ -147,10 +149,11 @@ export class CatalogueAdmission {
     )
   }
 
-  #log(): void {
+  #logWaitReason(): void {
     const { broker, clearance } = this.#participant
-    if (clearance.problem && clearance.problem !== this.#logged) broker.host.log.warn({}, clearance.problem)
-    this.#logged = clearance.problem
+    if (clearance.problem && clearance.problem !== this.#loggedProblem)
+      broker.host.log.warn({}, clearance.problem)
+    this.#loggedProblem = clearance.problem
   }
 
   #serveOutdated(): void {
@@ -165,7 +168,7 @@ export class CatalogueAdmission {
   #allowServing(): void {
     const { broker, clearance, cluster } = this.#participant
     if (this.#scope.isClosed) return
-    if (this.#logged) broker.host.log.info({}, 'this broker no longer waits for the catalogue')
+    if (this.#loggedProblem) broker.host.log.info({}, 'this broker no longer waits for the catalogue')
     clearance.allowClients()
     if (this.#isUnregistered) void cluster.registration.announce()
   }

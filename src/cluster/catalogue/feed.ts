@@ -24,7 +24,7 @@ interface CatalogueFeedParts extends Pick<SurveyParts, 'host' | 'scope'> {
   search(): Promise<unknown>
   /** Extra delay before each keeper search, except the first one before any page has arrived. Default: 0. */
   searchDelayMs?(): number
-  /** Called when the catalogue keeper refuses this copy or this server. */
+  /** Called when the catalogue keeper refuses this server or its copy of the catalogue. */
   refused(): Promise<void> | void
 }
 
@@ -38,14 +38,14 @@ export class CatalogueFeed {
   #interrupt = (): void => undefined
   #failures = 0
   #searchAtMs = 0
-  #hasFollowed = false
+  #hasReceivedPage = false
 
   constructor(parts: CatalogueFeedParts) {
     this.#parts = parts
     void this.#run()
   }
 
-  /** Switches to a keeper leader that has made contact. The current request may be stuck at a paused one. */
+  /** Switches to the keeper's leader that has just made contact. The current request may hang at a paused leader. */
   redirect(keeper: string, address: string): void {
     if (address === this.#address) return
     this.#parts.remote.useKeeperGroup(keeper)
@@ -84,7 +84,7 @@ export class CatalogueFeed {
     await take(page)
     if (this.#failures >= WARN_AT_FAILURES) host.log.info({}, 'following the catalogue again')
     this.#failures = 0
-    this.#hasFollowed = true
+    this.#hasReceivedPage = true
     this.problem = undefined
   }
 
@@ -99,7 +99,7 @@ export class CatalogueFeed {
       await Promise.resolve(refused()).finally(() => remote.useKeeperGroup(undefined))
     }
     const nowMs = host.clock.monoMs()
-    if (this.#hasFollowed && this.#failures === 1) this.#searchAtMs = nowMs + searchDelayMs()
+    if (this.#hasReceivedPage && this.#failures === 1) this.#searchAtMs = nowMs + searchDelayMs()
     if (nowMs < this.#searchAtMs) return
     this.#searchAtMs = nowMs + Math.min(this.#failures * 100, SEARCH_MS_MAX) + searchDelayMs()
     await search()

@@ -5,15 +5,15 @@ import type { SurveyParts } from './survey.ts'
 /** Longest wait for a follower to apply a catalogue change. Clients time out after 3 s. */
 const REVISION_WAIT_MS = 2300
 
-/** Wait for a live follower to report unprompted. Also the wait for one that has missed the last change. */
+/** How long to wait for a polling follower's report before a probe, and for one that missed the last change. */
 const REPORT_MS = 250
 const PROBE_AGAIN_MS = 100
 
 /**
- * A follower's state. `address` is a watcher's or a group leader's. Without a leader, it is empty and `applied` is
- * unknown.
+ * A follower's state. `address` is that of a watching process or a group's leader. Without a leader, it is empty and
+ * `applied` is unknown.
  */
-export type News = {
+export type FollowerUpdate = {
   readonly liveness: Liveness
   readonly address: string
   readonly applied?: number
@@ -25,14 +25,14 @@ interface CatalogueFollowerParts extends Pick<SurveyParts, 'host' | 'scope'> {
   /** Whether the follower polls the catalogue keeper, and so reports without being probed. */
   readonly polls: boolean
   /** Asks the follower for its state. Never rejects. @param revision the revision to wait for, if any */
-  probe(revision: number | undefined, lastAddress: string): Promise<News>
+  probe(revision: number | undefined, lastAddress: string): Promise<FollowerUpdate>
 }
 
-/** What the catalogue keeper knows about one group, replica or watcher that follows the catalogue. */
+/** What the catalogue keeper knows about one group, replica or other process that follows the catalogue. */
 export class CatalogueFollower {
   applied = 0
   readonly #parts: CatalogueFollowerParts
-  #lastReport: News = { liveness: 'unreachable', address: '', problem: '' }
+  #lastReport: FollowerUpdate = { liveness: 'unreachable', address: '', problem: '' }
   #lastAddress = ''
   #lastReportMs: number
   /** Whether a change has timed out waiting for this follower, which has made no progress since. */
@@ -61,7 +61,7 @@ export class CatalogueFollower {
     return this.#parts.polls && this.#lastReport.applied !== undefined && this.silentMs < 1.5 * POLL_MS
   }
 
-  recordReport(news: News): void {
+  recordReport(news: FollowerUpdate): void {
     if (isNotServing(news) || (news.applied ?? 0) > this.applied) this.#isStuck = false
     this.#lastReport = news
     if (news.applied === undefined) return
@@ -71,7 +71,7 @@ export class CatalogueFollower {
     for (const waiter of this.#waiters) waiter()
   }
 
-  async probe(revision?: number): Promise<News> {
+  async probe(revision?: number): Promise<FollowerUpdate> {
     const before = this.#lastReport
     const news = await this.#parts.probe(revision, this.#lastAddress)
     const isOvertaken = this.#lastReport !== before && this.#lastReport.applied !== undefined
@@ -79,7 +79,7 @@ export class CatalogueFollower {
     return news
   }
 
-  /** Waits until the follower has a revision. @returns its name and state if it may serve clients without it */
+  /** Waits until the follower has a revision. @returns its name and state if it may be serving without that revision */
   async awaitRevision(revision: number, isForAll: boolean): Promise<string | undefined> {
     const { host, name, scope } = this.#parts
     const stuckMs = isForAll ? REPORT_MS : 0
@@ -115,6 +115,6 @@ export class CatalogueFollower {
   }
 }
 
-function isNotServing({ liveness }: News): boolean {
+function isNotServing({ liveness }: FollowerUpdate): boolean {
   return liveness === 'down' || liveness === 'waiting'
 }

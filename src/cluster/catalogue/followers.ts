@@ -11,7 +11,7 @@ import type { CatalogueOverview } from '../../protocol/catalogue/overview.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
-import { CatalogueFollower, type News } from './follower.ts'
+import { CatalogueFollower, type FollowerUpdate } from './follower.ts'
 import type { CatalogueParticipant } from './participant.ts'
 import {
   askStatus,
@@ -32,7 +32,7 @@ const REFUSAL_MS = 100
 
 /** Tracks the broker groups and watchers that follow a catalogue, as one broker sees them. */
 export class CatalogueFollowers {
-  /** The watchers, by name. */
+  /** The processes that follow the catalogue without leading a broker group, such as NameServers, by name. */
   readonly watchers = new Map<string, CatalogueFollower>()
   readonly #groups = new Map<string, CatalogueFollower>()
   /** Slaves and Raft followers. Changes wait for them too, because they check logins themselves. */
@@ -51,7 +51,7 @@ export class CatalogueFollowers {
   }
 
   watcher(name: string): CatalogueFollower {
-    return this.#entry(this.watchers, name, () => this.#probeWatcher(name))
+    return this.#getOrCreateFollower(this.watchers, name, () => this.#probeWatcher(name))
   }
 
   recordReport(report: FollowerReport): void {
@@ -98,13 +98,15 @@ export class CatalogueFollowers {
   }
 
   #group(name: string): CatalogueFollower {
-    return this.#entry(this.#groups, name, (revision, last) => this.#probeGroup(name, revision, last))
+    return this.#getOrCreateFollower(this.#groups, name, (revision, last) =>
+      this.#probeGroup(name, revision, last),
+    )
   }
 
-  #entry(
+  #getOrCreateFollower(
     all: Map<string, CatalogueFollower>,
     name: string,
-    probe: (revision: number | undefined, last: string) => Promise<News>,
+    probe: (revision: number | undefined, last: string) => Promise<FollowerUpdate>,
   ): CatalogueFollower {
     const follower =
       all.get(name) ??
@@ -118,7 +120,7 @@ export class CatalogueFollowers {
     return follower
   }
 
-  async #probeGroup(name: string, revision: number | undefined, last: string): Promise<News> {
+  async #probeGroup(name: string, revision: number | undefined, last: string): Promise<FollowerUpdate> {
     const { broker, groups, membership } = this.#participant
     const { group } = broker.catalogue
     if (name === group && membership.isLeader) return followerReportOf(await this.#ownReport(revision ?? 0))
@@ -149,13 +151,13 @@ export class CatalogueFollowers {
     for (const [group, { members }] of catalogue.all(GROUPS)) {
       for (const { address, name } of members)
         if (name !== '' && !skipped.includes(address))
-          yield this.#entry(this.#replicas, `${address} of ${group}`, (revision) =>
+          yield this.#getOrCreateFollower(this.#replicas, `${address} of ${group}`, (revision) =>
             this.#probeReplica(group, address, revision),
           )
     }
   }
 
-  async #probeReplica(group: string, address: string, revision: number | undefined): Promise<News> {
+  async #probeReplica(group: string, address: string, revision: number | undefined): Promise<FollowerUpdate> {
     const answer = await askStatus(
       this.#participant.membership.peers,
       address,
@@ -178,13 +180,13 @@ export class CatalogueFollowers {
     }
   }
 
-  #reportOfStatus(status: CatalogueStatus): News {
+  #reportOfStatus(status: CatalogueStatus): FollowerUpdate {
     const { broker, keeper } = this.#participant
     const conflict = broker.catalogue.isKeeper ? keeper.conflictWith(status.position) : undefined
     return followerReportOf(conflict === undefined ? status : { ...status, applied: 0, problem: conflict })
   }
 
-  async #probeWatcher(name: string): Promise<News> {
+  async #probeWatcher(name: string): Promise<FollowerUpdate> {
     const { broker, cluster } = this.#participant
     const address = broker.catalogue.get(WATCHERS, name)?.address ?? ''
     try {
@@ -201,12 +203,12 @@ function followerReportOf({
   applied,
   isCleared,
   problem,
-}: Omit<FollowerReport, 'name' | 'isGroup'>): News {
+}: Omit<FollowerReport, 'name' | 'isGroup'>): FollowerUpdate {
   return { liveness: isCleared ? 'live' : 'waiting', address, applied, problem }
 }
 
 /** Returns the state of a group without a leader. It counts as live if any member may serve clients. */
-function leaderlessReport(answers: ReadonlyMap<string, StatusResponse>, problem: string): News {
+function leaderlessReport(answers: ReadonlyMap<string, StatusResponse>, problem: string): FollowerUpdate {
   const running = statusesIn(answers)
   if (running.some(({ isCleared }) => isCleared)) return { liveness: 'live', address: '', problem }
   if ([...answers.values()].some((answer) => answer === 'unreachable' || answer === 'foreign'))

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import { type CatalogueStatus, NO_LINK } from '../../protocol/catalogue/status.ts'
+import { CANNOT_REACH_TEXT, type CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { LEADER_LOST } from '../../protocol/frame/leader-lost.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { PeerCall } from '../../protocol/peer/peer-call.ts'
@@ -29,7 +29,7 @@ const SILENT_MS = 500
 /** Interval at which a leader is tried directly while a follower relays the calls. */
 const DIRECT_RETRY_MS = 2000
 
-const FAILURES = {
+const FAILURE_TEXTS = {
   down: 'is down',
   unreachable: 'does not respond',
   foreign: 'refuses the request (check its release, haSecret and innerClientAuthenticationCredentials)',
@@ -78,7 +78,7 @@ export class GroupCalls {
         ? `${this.#routes.get(group)?.leader}, the leader of ${group}, so its calls go through ${via}`
         : []
     })
-    return links.length > 0 ? `${NO_LINK} ${links.join('; ')}` : undefined
+    return links.length > 0 ? `${CANNOT_REACH_TEXT} ${links.join('; ')}` : undefined
   }
 
   /** Like `invoke`, but encodes the call and decodes the result. */
@@ -141,7 +141,7 @@ export class GroupCalls {
       (answers) => {
         this.#groupsBeingChecked.delete(group)
         const next = statusesIn(answers).find(isEnough)
-        if (next) this.#remember(group, next)
+        if (next) this.#cacheRoute(group, next)
       },
     )
     return false
@@ -230,7 +230,8 @@ export class GroupCalls {
         take(address, answer)
         if (!isOver && typeof answer === 'object' && this.#isTrustedFollower(answer)) await askThrough(answer)
       }
-      // Ask again by a new route: behind a port mapping, an address can refuse until a NameServer gives the direct one.
+      // Ask again at a new address: a port-mapped one can refuse until a NameServer supplies the broker's internal
+      // address.
       const ask = (address: string): void => {
         const [way, before] = [client.direct?.addressesToTry(address)[0], asked.get(address)]
         if (address === '' || (before && before.way === way)) return
@@ -273,7 +274,7 @@ export class GroupCalls {
   /** Explains why none of these members can be called as the leader. */
   explain(answers: ReadonlyMap<string, StatusResponse>): string {
     const textOf = (answer: StatusResponse): string => {
-      if (typeof answer === 'string') return FAILURES[answer]
+      if (typeof answer === 'string') return FAILURE_TEXTS[answer]
       if (!this.#isTrusted(answer)) return 'is on another machine. Without users, both need the same haSecret'
       if (!this.hasOtherCatalogue(answer)) return 'is not the leader'
       return `has the cluster id ${answer.position.clusterId} instead of ${this.#catalogueCopy().position.clusterId}`
@@ -295,7 +296,7 @@ export class GroupCalls {
     return status.isLeader && !this.hasOtherCatalogue(status) && this.#isTrusted(status)
   }
 
-  /** Whether a follower may relay calls. It sees their content, so it needs the same proof as a leader. */
+  /** Whether a follower may relay calls. It sees their content, so it must authenticate just as a leader does. */
   #isTrustedFollower(status: CatalogueStatus): boolean {
     return (
       !status.isLeader && status.leader !== '' && !this.hasOtherCatalogue(status) && this.#isTrusted(status)
@@ -315,11 +316,11 @@ export class GroupCalls {
     const isEnough = (status: CatalogueStatus): boolean => this.#isTrustedLeader(status)
     const answers = await this.statusesOf(group, { isEnough })
     const leader = statusesIn(answers).find(isEnough)
-    if (leader) return this.#remember(group, leader)
+    if (leader) return this.#cacheRoute(group, leader)
     throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
   }
 
-  #remember(group: string, { address: leader, via: address = leader }: BrokerStatus): LeaderRoute {
+  #cacheRoute(group: string, { address: leader, via: address = leader }: BrokerStatus): LeaderRoute {
     const route = { leader, address, connection: this.#parts.client.connected(address) }
     this.#routes.set(group, route)
     if (address !== leader && !this.#relayedGroups.has(group)) void this.#watchRelay(group, route)

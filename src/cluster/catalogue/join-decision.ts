@@ -4,22 +4,22 @@ import { CATALOGUE_NAMESPACE, type CatalogueStatus } from '../../protocol/catalo
 import type { CatalogueParticipant } from './participant.ts'
 import { type StatusResponse, type Survey, scaledWaitMs, statusesIn, survey } from './survey.ts'
 
-/** Wait for a rival founder. One that has not seen this broker creates its catalogue within this time. */
+/** How long to wait for another broker that may be founding a catalogue without having seen this one. */
 const RIVAL_FOUNDER_WAIT_MS = 3000
 
 /** Wait for the catalogue's founding group, in case it starts together with this broker. */
 const FOUNDER_WAIT_MS = 1000
 
-/** Pause between surveys in a large cluster. A survey lists all brokers, and hundreds can wait at once. */
+/** Pause between catalogue searches in a large cluster. Each lists all brokers, and hundreds can search at once. */
 const SURVEY_PAUSE_MS = 10_000
-const MANY_BROKERS = 12
+const SURVEY_PAUSE_BROKERS_MIN = 12
 
 /** Decides whether a broker without a catalogue copy joins a catalogue, founds one, or stays outside. */
 export class CatalogueJoinDecision {
   readonly #participant: CatalogueParticipant
   readonly #founderDueMs: number
   #rivalSeenMs: number | undefined
-  #paused: { readonly untilMs: number; readonly reason: unknown } | undefined
+  #surveyPause: { readonly untilMs: number; readonly reason: unknown } | undefined
 
   constructor(own: CatalogueParticipant) {
     this.#participant = own
@@ -40,15 +40,16 @@ export class CatalogueJoinDecision {
     if (founder === group) return this.#decideBy(await survey(membership.peers))
     if (founder !== '' && (await this.#joinsAt(founder))) return undefined
     const nowMs = broker.host.clock.monoMs()
-    if (this.#paused && nowMs < this.#paused.untilMs) throw this.#paused.reason
+    if (this.#surveyPause && nowMs < this.#surveyPause.untilMs) throw this.#surveyPause.reason
     const found = await survey(membership.peers)
     return this.#decideBy(found).catch((reason) => {
-      if (found.answers.size >= MANY_BROKERS) this.#paused = { untilMs: nowMs + SURVEY_PAUSE_MS, reason }
+      if (found.answers.size >= SURVEY_PAUSE_BROKERS_MIN)
+        this.#surveyPause = { untilMs: nowMs + SURVEY_PAUSE_MS, reason }
       throw reason
     })
   }
 
-  /** Joins directly at the founding group, if that runs and is still the keeper. This saves a cluster survey. */
+  /** Joins the catalogue at its founding group, if that runs and is still the keeper, instead of searching. */
   async #joinsAt(founder: string): Promise<boolean> {
     const isEnough = ({ isLeader }: CatalogueStatus): boolean => isLeader
     const leader = statusesIn(await this.#participant.groups.statusesOf(founder, { isEnough })).find(isEnough)

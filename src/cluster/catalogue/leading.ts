@@ -10,7 +10,7 @@ import { CatalogueFeed, POLL_MS } from './feed.ts'
 import { awaitUnrecordedReplicas } from './members.ts'
 import type { CatalogueParticipant } from './participant.ts'
 
-/** How long a report waits for the tables to apply a revision. A failing entry must not hold up the next page. */
+/** How long a report to the keeper waits for a revision to be applied. A failing entry must not block later ones. */
 export const APPLY_MS = 500
 
 /** Spreads keeper searches over time, so that all groups together search about five times per second. */
@@ -22,14 +22,14 @@ export class LeaderCatalogueSync {
   /** Fetches changes from the catalogue keeper. Undefined if this group is the keeper. */
   feed: CatalogueFeed | undefined
   readonly #participant: CatalogueParticipant
-  readonly #durable: CatalogueDurability
+  readonly #durability: CatalogueDurability
   #applier: CatalogueApplier | undefined
   /** A catalogue revision that the group's next leader is sure to have applied too. */
   #confirmedRevision = 0
 
   constructor(own: CatalogueParticipant) {
     this.#participant = own
-    this.#durable = new CatalogueDurability(own.broker)
+    this.#durability = new CatalogueDurability(own.broker)
     own.broker.catalogue.observer = {
       isWaiting: () => !own.clearance.isCleared,
       keeperProblem: () => this.feed?.problem,
@@ -77,7 +77,7 @@ export class LeaderCatalogueSync {
     let problem = this.#applier?.problem
     try {
       if (applied > this.#confirmedRevision) {
-        await this.#durable.whenDurableAsLeader()
+        await this.#durability.whenDurableAsLeader()
         await awaitUnrecordedReplicas(this.#participant, applied, 2 * APPLY_MS)
       }
       this.#confirmedRevision = applied

@@ -8,7 +8,7 @@ import type { Commit, CommitResult } from '../../protocol/catalogue/commit.ts'
 import type { KeeperPort } from './remote-keeper.ts'
 import { type SurveyParts, scaledWaitMs } from './survey.ts'
 
-/** Total retry time. It covers a keeper change and most elections, and ends before clients time out. */
+/** Total time for retrying a call to the keeper. It covers most elections, and ends before clients time out. */
 const RETRIES_MS_MAX = 1500
 const RETRY_MS = 50
 

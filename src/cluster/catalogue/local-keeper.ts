@@ -22,12 +22,12 @@ import type { CatalogueFollowers } from './followers.ts'
 import type { CatalogueParticipant } from './participant.ts'
 import type { KeeperPort } from './remote-keeper.ts'
 
-/** Maximum number of waiting long polls. The per-connection limits do not count them. */
+/** Maximum number of waiting catalogue long polls. They need their own limit, as per-connection limits skip them. */
 const POLLS_MAX = 10_000
 
 const PRUNE_INTERVAL_MS = 30_000
 
-/** A watcher that is silent for this long is dropped, so that a lost machine does not fail changes forever. */
+/** A catalogue watcher (such as a NameServer) that is silent this long is dropped, so it stops failing changes. */
 const WATCHER_SILENT_MS_MAX = 600_000
 
 /** Handles the calls to the catalogue keeper when that is this broker's group. */
@@ -46,7 +46,9 @@ export class LocalKeeper implements KeeperPort {
     const { log } = this.#participant.broker.host
     for (const group of this.#followers.groups()) void group.probe()
     scope.every(PRUNE_INTERVAL_MS, () =>
-      this.#prune().catch((error) => log.warn({ error: messageOf(error) }, 'could not prune the catalogue')),
+      this.#dropSilentWatchers().catch((error) =>
+        log.warn({ error: messageOf(error) }, 'could not prune the catalogue'),
+      ),
     )
   }
 
@@ -168,7 +170,7 @@ export class LocalKeeper implements KeeperPort {
       await this.commit({ position: log.position, reads: [], writes: [write] })
   }
 
-  async #prune(): Promise<void> {
+  async #dropSilentWatchers(): Promise<void> {
     const { broker, keeper } = this.#participant
     const { watchers } = this.#followers
     for (const [name] of broker.catalogue.all(WATCHERS)) this.#followers.watcher(name)

@@ -13,7 +13,7 @@ export function registerAtMachines(own: CatalogueParticipant): void {
   /** Connections whose NameServer is verified to belong to this cluster. */
   const checked = new WeakSet<object>()
   const checking = new Set<string>()
-  /** NameServers whose machines follow this catalogue keeper. A restored cluster also lists those of its original. */
+  /** NameServers whose machines follow this keeper. A cluster restored from a backup also lists the original's. */
   const followers = new Set<string>()
   let overview: Promise<CatalogueOverview> | undefined
   const isChecked = (namesrv: string): boolean => checked.has(client.connected(namesrv) ?? {})

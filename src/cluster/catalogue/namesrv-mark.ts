@@ -21,7 +21,7 @@ export function storeClusterIdAtNameServers(
     key: clusterName,
     value: broker.catalogue.position.clusterId,
   }
-  /** Connections on which the id is stored. A NameServer that loses its keys also loses its connections. */
+  /** NameServer connections on which the cluster id was stored. After a restart, a new connection stores it again. */
   const marked = new WeakSet<object>()
   const mark = async (namesrv: string): Promise<void> => {
     const connection = client.connected(namesrv)

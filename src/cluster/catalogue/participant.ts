@@ -20,7 +20,7 @@ export interface Membership {
   readonly cluster: Cluster
   readonly directory: UserDirectory
   readonly settings: ClusterSettings
-  /** The settings in `ClusterConfig.stored`. */
+  /** The settings that were changed at run time (`ClusterConfig.stored`). */
   readonly storedSettings: object
   /** Closes when the broker begins to stop. */
   readonly scope: Scope
@@ -44,7 +44,7 @@ export interface CatalogueParticipant {
   readonly groups: GroupCalls
   /** Name of the group that keeps the catalogue. Empty if unknown. */
   readonly keeperName: string
-  /** The keeper's operations on this broker's own catalogue copy. */
+  /** The catalogue keeper's operations, carried out on this broker's own copy of the catalogue. */
   readonly keeper: CatalogueServer
   readonly remote: RemoteKeeper
   readonly link: KeeperLink

@@ -37,7 +37,7 @@ import type { CatalogueExtensions, CatalogueParticipant, Membership } from './pa
 import { RemoteKeeper } from './remote-keeper.ts'
 import { checkRestored } from './restored-copy.ts'
 
-/** Interval for polling the role, because a master that waited for its name becomes leader without an event. */
+/** Interval for polling the broker's role, as no event fires when a name conflict ends and a master starts to lead. */
 const UPDATE_MS = 1000
 
 /** Starts and stops a broker's catalogue services as its role changes, and handles catalogue requests. */
@@ -55,7 +55,7 @@ export class CatalogueParticipation implements CatalogueParticipant {
   readonly #followers: CatalogueFollowers
   readonly #localKeeper: LocalKeeper
   readonly #handlers: HandlersByCode
-  readonly #running = new Map<string, Scope>()
+  readonly #serviceScopes = new Map<string, Scope>()
   #hasJoined = false
 
   constructor(membership: Membership, extensions: CatalogueExtensions) {
@@ -137,7 +137,7 @@ export class CatalogueParticipation implements CatalogueParticipant {
   async found(level: number): Promise<void> {
     const { catalogue, host } = this.broker
     const facts = await groupEntryFields(this)
-    if (!this.#mayBegin()) return
+    if (!this.#mayFoundOrJoin()) return
     await this.keeper.createCatalogue(
       [writeOf(GROUPS, catalogue.group, { state: 'active', ...facts })],
       level,
@@ -148,7 +148,7 @@ export class CatalogueParticipation implements CatalogueParticipant {
   async join(keeperGroup: string): Promise<void> {
     const { catalogue, host } = this.broker
     const facts = await groupEntryFields(this)
-    if (!this.#mayBegin()) return
+    if (!this.#mayFoundOrJoin()) return
     this.remote.useKeeperGroup(keeperGroup)
     // Commit the group's entry before copying the catalogue, so that every later change waits for this group.
     const log = new EntryLog()
@@ -171,7 +171,7 @@ export class CatalogueParticipation implements CatalogueParticipant {
     if ((await this.link.commit(draft.commit)).isConflict)
       throw new MqError('busy', `the entry of ${catalogue.group} has just changed. Try again`)
     const page = await this.remote.read({ from: EMPTY_POSITION, waitMs: 0 })
-    if (!this.#mayBegin()) return
+    if (!this.#mayFoundOrJoin()) return
     catalogue.table.addPage(page)
     host.log.info(
       { clusterId: page.position.clusterId, keeper: keeperGroup },
@@ -183,20 +183,20 @@ export class CatalogueParticipation implements CatalogueParticipant {
     return this.membership.isLeader && this.broker.catalogue.isKeeper ? this.#localKeeper : this.remote
   }
 
-  #mayBegin(): boolean {
+  #mayFoundOrJoin(): boolean {
     const { group, isJoined } = this.broker.catalogue
     if (!this.membership.isLeader) throw new MqError('notLeader', `this broker does not lead ${group}`)
     return !isJoined
   }
 
   #runWhile(name: string, isWanted: boolean, start: (scope: Scope) => void): void {
-    const running = this.#running.get(name)
+    const running = this.#serviceScopes.get(name)
     if (!isWanted || this.membership.scope.isClosed) {
-      this.#running.delete(name)
+      this.#serviceScopes.delete(name)
       running?.close()
     } else if (!running) {
       const scope = new Scope(this.broker.host.clock)
-      this.#running.set(name, scope)
+      this.#serviceScopes.set(name, scope)
       start(scope)
     }
   }
@@ -210,7 +210,7 @@ export class CatalogueParticipation implements CatalogueParticipant {
       ...handlerOf(AWAIT_CATALOGUE, (call) => local.reach(call)),
       ...handlerOf(PROBE_CATALOGUE, (probe) => this.#handleProbe(probe)),
       ...handlerOf(GET_CATALOGUE_OVERVIEW, ({ isForwarded }) => (isForwarded ? local : this).overview()),
-      ...handlerOf(LIST_CATALOGUE, ({ after, kind }) => this.#list(kind, after)),
+      ...handlerOf(LIST_CATALOGUE, ({ after, kind }) => this.#listEntries(kind, after)),
       [RequestCode.TERN_CALL_GROUP]: (request) => this.cluster.groupCallHandler(request),
     }
   }
@@ -228,14 +228,14 @@ export class CatalogueParticipation implements CatalogueParticipant {
     return { ...membership.status(), applied }
   }
 
-  #list(kind: string, after: number): CataloguePage {
+  #listEntries(kind: string, after: number): CataloguePage {
     if (this.#extensions.openKinds.some(({ name }) => name === kind))
       return this.broker.catalogue.table.log.pageAfter(after, [kind])
     throw new MqError('noPermission', `entries of the kind ${kind} can have secrets, and are not listed`)
   }
 }
 
-/** Rethrows `refused` as `invalidParameter`, since its response code is shared by errors with an unknown outcome. */
+/** Rethrows `refused` as `invalidParameter`, because errors with an unknown outcome share the code of `refused`. */
 function markRefusal(cause: unknown): never {
   throw isErrorOfKind(cause, 'refused') ? new MqError('invalidParameter', messageOf(cause), { cause }) : cause
 }

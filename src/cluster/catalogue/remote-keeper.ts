@@ -117,7 +117,7 @@ export class RemoteKeeper implements KeeperPort {
     return this.#call(GET_CATALOGUE_OVERVIEW, { isForwarded: true }, QUERY_MS)
   }
 
-  /** @throws MqError busy */
+  /** Returns the address of a group's leader. Default: the keeper's. @throws MqError busy */
   async leader(group = this.name): Promise<string> {
     if (group === '') throw new MqError('busy', 'no running broker names the keeper')
     return this.groups.leaderOf(group)

@@ -10,14 +10,14 @@ import { statusesIn } from './survey.ts'
 
 const RETRY_MS = 250
 
-/** Interval for logging why a restored broker waits. The shards of one store have all started by then. */
+/** Interval for logging why a restored broker waits. It is long enough for all shards of a store to start. */
 const LOG_MS = 5000
 
 const STANDALONE_ADVICE = 'For a copy that works apart, restore with --without-catalogue'
 
 /**
- * Keeps a restored broker from serving until it is known not to be a trial beside the original, nor to lack
- * revocations. Until then, it only asks others for their status.
+ * Keeps a broker restored from a backup from serving while its original may still run, or its catalogue may lack newer
+ * revocations of access. Until then, it only asks others for their status.
  */
 export async function checkRestored(own: CatalogueParticipant, scope: Scope): Promise<void> {
   const { broker, clearance, membership } = own
@@ -69,7 +69,7 @@ export async function otherLeaders({
   throw new MqError('refused', `${original.group} runs at ${original.address} ${how}. ${STANDALONE_ADVICE}`)
 }
 
-/** Throws while a newer catalogue change may exist. One serving group rules that out; otherwise all must respond. */
+/** Throws while a newer catalogue may exist: until one serving group, or else every group, has responded. */
 function checkNoNewerCopy(
   { broker: { catalogue }, keeper }: CatalogueParticipant,
   others: readonly CatalogueStatus[],

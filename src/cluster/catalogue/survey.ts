@@ -12,13 +12,13 @@ import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Timing } from '../../replication/raft/timing.ts'
 import type { PeerTrust } from './peer-trust.ts'
 
-/** A request timeout replaces the connection, so callers that are in a hurry just stop waiting earlier. */
+/** Request timeout. It also replaces the connection, so callers with a shorter deadline only stop waiting instead. */
 export const REQUEST_TIMEOUT_MS = 3000
 
 /** Longest wait for a server that should respond at once. */
 export const ANSWER_MS = 1000
 
-const SAMPLE_MAX = 12
+const SAMPLED_BROKERS_MAX = 12
 
 export interface SurveyParts {
   readonly host: Pick<Host, 'clock' | 'log' | 'random'>
@@ -81,7 +81,7 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
   await scope.sleep(scaledWaitMs(parts, ANSWER_MS), Promise.allSettled(lookups))
   const isListed = isAnswered
   const sample = [...addresses]
-  while (sample.length > SAMPLE_MAX) sample.splice(host.random.u32() % sample.length, 1)
+  while (sample.length > SAMPLED_BROKERS_MAX) sample.splice(host.random.u32() % sample.length, 1)
   const answers = new Map<string, StatusResponse>(sample.map((address) => [address, 'unreachable']))
   await scope.sleep(
     scaledWaitMs(parts, ANSWER_MS),

@@ -15,7 +15,7 @@ import { RetryingKeeperLink } from './link.ts'
 import { RemoteKeeper } from './remote-keeper.ts'
 import { REQUEST_TIMEOUT_MS, type SurveyParts, statusesIn } from './survey.ts'
 
-const ATTEMPTS_MAX = 5
+const CHANGE_ATTEMPTS_MAX = 5
 
 interface CatalogueWatcherParts extends Omit<SurveyParts, 'scope'> {
   /** The kinds of catalogue entries to follow, by name. */
@@ -44,8 +44,8 @@ export class CatalogueWatcher {
   #feed: CatalogueFeed | undefined
   #onCaughtUp = (): void => undefined
   #requiredRevision: number | undefined
-  #applied = 0
-  #pending: Entry[] = []
+  #appliedRevision = 0
+  #pendingEntries: Entry[] = []
   #startsOver = false
 
   constructor(parts: CatalogueWatcherParts) {
@@ -57,7 +57,7 @@ export class CatalogueWatcher {
       ...parts,
       scope,
       keeper: () => this.#remote,
-      caller: () => this.#caller,
+      caller: () => this.#headRequest,
     })
     this.groups = this.#remote.groups
     this.caughtUp = new Promise((resolve) => {
@@ -75,7 +75,7 @@ export class CatalogueWatcher {
       host: this.#parts.host,
       scope: this.#scope,
       remote: this.#remote,
-      next: async () => this.#call,
+      next: async () => this.#readRequest,
       take: (page) => this.#applyPage(page),
       search: () => this.#search(),
       refused: () => {
@@ -93,7 +93,7 @@ export class CatalogueWatcher {
    * @throws as `Catalogue.change`
    */
   async change<Result>(edit: CatalogueEdit<Result>): Promise<Result> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < CHANGE_ATTEMPTS_MAX; attempt++) {
       const head = await this.#link.head()
       const isCurrent = (): boolean => this.log.isConsistent && this.log.position.revision >= head
       await waitUntil(this.#parts.host.clock, () => isCurrent() || this.#scope.isClosed, REQUEST_TIMEOUT_MS)
@@ -105,13 +105,13 @@ export class CatalogueWatcher {
     throw new MqError('busy', 'this process is behind the catalogue. Nothing was changed')
   }
 
-  get #caller(): HeadCall {
+  get #headRequest(): HeadCall {
     return { from: this.log.position, group: '' }
   }
 
-  get #call(): ReadCall {
+  get #readRequest(): ReadCall {
     const { address = '', kinds, name } = this.#parts
-    const applied = this.#startsOver ? 0 : this.#applied
+    const applied = this.#startsOver ? 0 : this.#appliedRevision
     return {
       from: this.#startsOver ? EMPTY_POSITION : this.log.position,
       kinds: [CLUSTER.name, GROUPS.name, ...kinds],
@@ -123,23 +123,24 @@ export class CatalogueWatcher {
     }
   }
 
-  /** @param floor the revision needed to count as caught up. Default: the keeper's */
+  /** Applies a page of catalogue entries. @param floor the revision that counts as caught up. Default: the keeper's */
   async #applyPage(page: CataloguePage, floor?: number): Promise<void> {
     const { apply, kinds } = this.#parts
-    if (page.after === 0) [this.#pending, this.#startsOver, this.#applied] = [[], false, 0]
+    if (page.after === 0) [this.#pendingEntries, this.#startsOver, this.#appliedRevision] = [[], false, 0]
     if (this.log.canApply(page))
-      for (const entry of page.entries) if (kinds.includes(entry.kind)) this.#pending.push(entry)
+      for (const entry of page.entries) if (kinds.includes(entry.kind)) this.#pendingEntries.push(entry)
     this.log.applyPage(page)
     if (!this.log.isConsistent) return
     const { revision } = this.log.position
     if (!this.isCaughtUp) {
-      this.#requiredRevision ??= floor ?? (await this.#remote.head(this.#caller)).revision
+      this.#requiredRevision ??= floor ?? (await this.#remote.head(this.#headRequest)).revision
       if (revision < this.#requiredRevision || this.#scope.isClosed) return
     }
-    if (this.#applied === 0 || this.#pending.length > 0) await apply(this.#pending, this.log)
-    this.#pending = []
+    if (this.#appliedRevision === 0 || this.#pendingEntries.length > 0)
+      await apply(this.#pendingEntries, this.log)
+    this.#pendingEntries = []
     this.isCaughtUp = true
-    this.#applied = revision
+    this.#appliedRevision = revision
     this.#onCaughtUp()
   }
 
@@ -153,7 +154,7 @@ export class CatalogueWatcher {
     if (isFirst || !source) return
     while (!this.isCaughtUp && !this.#scope.isClosed) {
       const from = this.log.isConsistent ? EMPTY_POSITION : this.log.position
-      const page = await this.#remote.read({ ...this.#call, from, waitMs: 0 }, source.group)
+      const page = await this.#remote.read({ ...this.#readRequest, from, waitMs: 0 }, source.group)
       await this.#applyPage(page, source.applied)
       if (this.log.isConsistent) return
     }

@@ -14,7 +14,7 @@ export interface RemainsKind {
 
 /** One search for the messages that a drained group still has to deliver. */
 export interface RemainsSearch {
-  /** The topics that other groups copy from this one. */
+  /** The topics that other broker groups read from this group through bridge feeds. */
   readonly feeds: readonly WantedTopic[]
   /** Time slicing: long loops must pause when a slice is over. */
   readonly slices: WorkSlices
@@ -30,14 +30,14 @@ export interface DrainFeature extends BrokerFeature {
   blockingVhosts?(): string[]
   /** Moves the feature's state to other groups, once this group is drained. */
   vacate?(): Promise<void>
-  /** Returns what the feature copies from or to another group. At most one feature has this hook. */
+  /** Returns the progress of copying messages from or to another group. At most one feature has this hook. */
   copiesWith?(group: string): CopyProgress
   /**
    * Counts the messages in a topic that the feature's own consumers have not read.
    * @returns the consumer groups that it has counted
    */
   topicRemains?(topic: Topic, search: RemainsSearch): Promise<string[]> | undefined
-  /** Describes the messages that are not in their topics yet. It may be called twice in one search. */
+  /** Describes the messages that are not in their topics yet, such as delayed ones. One search may call it twice. */
   waitingRemains?(): Promise<string[]>
   /** Counts or describes all other messages that the feature still holds. */
   remains?(search: RemainsSearch): string[]

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { CatalogueDraft } from '../../broker/tables/catalogue/section.ts'
-import { GET_OBSTACLES, GET_READERS, VACATE_VHOSTS } from '../../protocol/catalogue/drain-calls.ts'
+import { GET_CONSUMER_GROUPS, GET_OBSTACLES, VACATE_VHOSTS } from '../../protocol/catalogue/drain-calls.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
@@ -20,16 +20,16 @@ const DRAIN_LOCK = 'the drain of broker groups'
 /** Default time for clients to notice new routes. They refresh routes every 30 s, and rebalance every 20 s. */
 const GRACE_MS = 60_000
 
-/** Limits a group to spending about a tenth of its time on counting leftover messages. */
+/** A draining group pauses this many times as long as its last count of leftover messages took. */
 const PAUSE_FACTOR = 10
 
-const PHASES = ['add', 'announce', 'open', 'close', 'empty', 'finish'] as const
+const DRAIN_PHASES = ['add', 'announce', 'open', 'close', 'empty', 'finish'] as const
 
 interface DrainGroupPlan {
   readonly group: string
   readonly graceMs: number
-  readonly phase: (typeof PHASES)[number] | 'undo'
-  /** When the phase began. */
+  readonly phase: (typeof DRAIN_PHASES)[number] | 'undo'
+  /** When the current phase of the drain began. */
   readonly sinceMs: number
 }
 
@@ -49,7 +49,7 @@ export class DrainGroup implements OperationType<DrainGroupPlan> {
   }
 
   readPlan(fields: JsonFields): DrainGroupPlan {
-    const phase = fields.word('phase', [...PHASES, 'undo'])
+    const phase = fields.word('phase', [...DRAIN_PHASES, 'undo'])
     return {
       group: fields.text('group'),
       graceMs: fields.integer('graceMs'),
@@ -74,7 +74,7 @@ export class DrainGroup implements OperationType<DrainGroupPlan> {
     }
     if (state === 'drained') return { ...common, steps: [] }
     const keeper = await view.nextKeeper(group)
-    await this.#check(group, options.flag('allowReorder', false))
+    await this.#checkObstacles(group, options.flag('allowReorder', false))
     const lacking = await new Substitutes(view, group).topicsWithoutSubstitute()
     return {
       ...common,
@@ -99,11 +99,11 @@ export class DrainGroup implements OperationType<DrainGroupPlan> {
 
   async step(plan: DrainGroupPlan, isCancelled: boolean): Promise<Step<DrainGroupPlan>> {
     const { waitsFor = [], ...step } = await this.#advance(plan, isCancelled)
-    const doneCount = plan.phase === 'undo' ? 0 : PHASES.indexOf(plan.phase)
-    return { ...step, progress: { doneCount, totalCount: PHASES.length, waitsFor } }
+    const doneCount = plan.phase === 'undo' ? 0 : DRAIN_PHASES.indexOf(plan.phase)
+    return { ...step, progress: { doneCount, totalCount: DRAIN_PHASES.length, waitsFor } }
   }
 
-  async #check(group: string, allowsReorder: boolean): Promise<void> {
+  async #checkObstacles(group: string, allowsReorder: boolean): Promise<void> {
     const { hosts, ordered, pinned } = await this.#view.ask(group, GET_OBSTACLES, {})
     const reasons = [
       ...listSentence(
@@ -143,7 +143,7 @@ export class DrainGroup implements OperationType<DrainGroupPlan> {
     return {
       plan: {
         ...plan,
-        phase: PHASES[PHASES.indexOf(phase) + 1] ?? phase,
+        phase: DRAIN_PHASES[DRAIN_PHASES.indexOf(phase) + 1] ?? phase,
         sinceMs: Math.floor(host.clock.nowMs()),
       },
       // Close the group one step after its substitute queues open, so that the NameServers always know a writable
@@ -152,7 +152,7 @@ export class DrainGroup implements OperationType<DrainGroupPlan> {
     }
   }
 
-  /** Waits until the group is empty. Only a count after it is marked drained is final, as it then refuses sends. */
+  /** Waits until the group is empty. Only a count made after it is marked drained, and so refuses sends, is final. */
   async #waitUntilEmpty(plan: DrainGroupPlan): Promise<Outcome> {
     const { graceMs, group, phase } = plan
     const { clock } = this.#view.host
@@ -179,7 +179,7 @@ export class DrainGroup implements OperationType<DrainGroupPlan> {
     const edit = new Substitutes(this.#view, group).undoEdit()
     if (!edit) return { end: phase === 'undo' ? 'done' : 'cancelled' }
     // Wait until the group has applied the change: it must accept sends again before its substitutes stop.
-    await this.#view.ask(group, GET_READERS, { topics: [] })
+    await this.#view.ask(group, GET_CONSUMER_GROUPS, { topics: [] })
     return { edit }
   }
 }

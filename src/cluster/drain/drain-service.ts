@@ -7,10 +7,10 @@ import {
   type CopyProgress,
   type DrainCall,
   type DrainObstacles,
-  GET_COPIES,
+  GET_CONSUMER_GROUPS,
+  GET_COPY_PROGRESS,
   GET_OBSTACLES,
-  GET_READERS,
-  GET_REMAINS,
+  GET_REMAINING_DATA,
   type RemainsQuery,
   type TopicReaders,
   VACATE_VHOSTS,
@@ -44,12 +44,14 @@ export class DrainService {
     const broker = this.#broker
     return {
       ...this.#handlerAfterRevision(GET_OBSTACLES, () => this.#obstacles()),
-      ...this.#handlerAfterRevision(GET_READERS, ({ topics }) => ({
+      ...this.#handlerAfterRevision(GET_CONSUMER_GROUPS, ({ topics }) => ({
         readers: topics.map((topic) => ({ topic, groups: consumerGroupsOf(broker, topic) })),
       })),
       ...this.#handlerAfterRevision(ADD_READERS, (readers) => this.#addReaders(readers)),
-      ...this.#handlerAfterRevision(GET_COPIES, ({ group }) => this.#copies(group)),
-      ...this.#handlerAfterRevision(GET_REMAINS, async (query) => ({ remains: await this.#remains(query) })),
+      ...this.#handlerAfterRevision(GET_COPY_PROGRESS, ({ group }) => this.#copyProgress(group)),
+      ...this.#handlerAfterRevision(GET_REMAINING_DATA, async (query) => ({
+        remains: await this.#findLeftovers(query),
+      })),
       ...this.#handlerAfterRevision(VACATE_VHOSTS, async () => {
         if (broker.catalogue.get(GROUPS, broker.catalogue.group)?.state === 'drained')
           for (const feature of this.#features) if (feature.vacate) await feature.vacate()
@@ -119,13 +121,13 @@ export class DrainService {
     return {}
   }
 
-  async #copies(group: string): Promise<CopyProgress> {
+  async #copyProgress(group: string): Promise<CopyProgress> {
     const copies = this.#features.find(({ copiesWith }) => copiesWith)?.copiesWith?.(group)
     await this.#broker.queues.stored(true)
     return copies ?? { feeds: [], outboxed: 0 }
   }
 
-  async #remains({ feeds, quietMs }: RemainsQuery): Promise<string[]> {
+  async #findLeftovers({ feeds, quietMs }: RemainsQuery): Promise<string[]> {
     const sent = quietMs > 0 ? this.#closure?.sentWithin(quietMs) : []
     const time = `${quietMs / 1000} s`
     return [

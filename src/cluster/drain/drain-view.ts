@@ -7,9 +7,9 @@ import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import {
   ADD_READERS,
   type DrainCall,
-  GET_COPIES,
-  GET_READERS,
-  GET_REMAINS,
+  GET_CONSUMER_GROUPS,
+  GET_COPY_PROGRESS,
+  GET_REMAINING_DATA,
 } from '../../protocol/catalogue/drain-calls.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
@@ -36,7 +36,7 @@ export class DrainView {
     this.host = participant.broker.host
   }
 
-  /** Names the kind of clients that pin topics to their broker group, for use in messages. */
+  /** Names the kind of clients that pin topics to their broker group, for use in error messages. */
   get pinningClients(): string {
     return this.#participant.broker.definitions.pinningClients
   }
@@ -58,7 +58,7 @@ export class DrainView {
     }
   }
 
-  /** @throws MqError notFound */
+  /** Returns a broker group's catalogue entry. @throws MqError notFound */
   entryOf(group: string): GroupEntry {
     const entry = this.catalogue.get(GROUPS, group)
     if (entry) return entry
@@ -98,7 +98,7 @@ export class DrainView {
     if (group !== this.catalogue.group) return undefined
     const keeper = await this.nextKeeper(group)
     // Check that the next keeper runs and has the current catalogue.
-    await this.ask(keeper, GET_COPIES, { group })
+    await this.ask(keeper, GET_COPY_PROGRESS, { group })
     return (draft) => nameKeeper(draft, keeper)
   }
 
@@ -124,14 +124,16 @@ export class DrainView {
   /** Registers the consumer groups of these topics at another broker group. */
   async copyConsumerGroups(from: string, to: string, topics: readonly string[]): Promise<void> {
     for (let at = 0; at < topics.length; at += BATCH_COUNT) {
-      const readers = await this.ask(from, GET_READERS, { topics: topics.slice(at, at + BATCH_COUNT) })
+      const readers = await this.ask(from, GET_CONSUMER_GROUPS, {
+        topics: topics.slice(at, at + BATCH_COUNT),
+      })
       await this.ask(to, ADD_READERS, readers)
     }
   }
 
   /**
-   * Registers at a broker group the consumer groups that only its topics' other groups know, so that messages wait for
-   * them.
+   * Registers at a broker group the consumer groups that read its topics only at other groups, so that its messages
+   * wait for them.
    */
   async gatherConsumerGroups(group: string): Promise<void> {
     const shared = new Map<string, string[]>()
@@ -152,8 +154,8 @@ export class DrainView {
       groupOfVhost(catalogue, DEFAULT_VHOST) ?? group,
       ...(catalogue.get(DISPUTES, DEFAULT_VHOST_DISPUTE)?.groups ?? []),
     ])
-    const copies = await Promise.all([...homes].map((home) => this.ask(home, GET_COPIES, { group })))
-    const { remains } = await this.ask(group, GET_REMAINS, {
+    const copies = await Promise.all([...homes].map((home) => this.ask(home, GET_COPY_PROGRESS, { group })))
+    const { remains } = await this.ask(group, GET_REMAINING_DATA, {
       feeds: copies.flatMap(({ feeds }) => feeds),
       quietMs,
     })
@@ -165,7 +167,7 @@ export class DrainView {
     ]
   }
 
-  /** Reports coordinator slots that other groups must still fetch. Without such a group, no topic needs them. */
+  /** Describes the Kafka coordinator slots that other groups must still fetch. Empty if there is no such group. */
   #slotsOf(group: string): string[] {
     const plan = planOf(this.catalogue)
     const { moving = 0, owned = 0 } = plan.countsOf(group) ?? {}
@@ -188,7 +190,7 @@ export function setState(draft: CatalogueDraft, group: string, state: GroupEntry
 /** A catalogue edit for one batch of items. Undefined if nothing is left to do. */
 export type BatchEdit = ((draft: CatalogueDraft) => void) | undefined
 
-export function batchOf<Item>(
+export function nextBatchEdit<Item>(
   items: readonly Item[],
   edit: (draft: CatalogueDraft, item: Item) => void,
 ): BatchEdit {

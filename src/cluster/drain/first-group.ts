@@ -4,9 +4,9 @@ import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { takesQueues } from '../topics/placement.ts'
 
 /**
- * Chooses the group that inherits `GroupTraits.isFirst` from a removed group: the one that shares most machines with
- * it, because clients know those addresses.
- * @returns undefined if the group is not first, or if other first groups have the ports everywhere
+ * Chooses the heir of a removed first group (`GroupTraits.isFirst`): the group that shares most machines with it,
+ * because clients know those addresses.
+ * @returns undefined if the group is not first, or if other first groups serve the ports on all its machines
  */
 export function nextFirstGroup(
   catalogue: Pick<Catalogue, 'all' | 'get'>,

@@ -17,7 +17,7 @@ import { countSentence, listSentence } from './sentences.ts'
 /** Maximum number of timers to read when searching for the last one. */
 const TIMERS_READ_MAX = 100_000
 
-const KINDS = {
+const LEFTOVER_KINDS = {
   backlog: { what: 'backlog', advice: 'Run the consumers, or use ternmq offset skip' },
   retries: { what: 'retries', advice: 'Run the consumers' },
   pops: { what: 'popped messages without an ack', advice: 'Run the consumers' },
@@ -52,7 +52,7 @@ export class LeftoverMessageSearch implements RemainsSearch {
   readonly slices: WorkSlices
   readonly #broker: Broker
   readonly #features: readonly DrainFeature[]
-  readonly #found = new Map<RemainsKind, string[]>()
+  readonly #leftoversByKind = new Map<RemainsKind, string[]>()
 
   constructor(broker: Broker, feeds: readonly WantedTopic[]) {
     this.feeds = feeds
@@ -73,7 +73,7 @@ export class LeftoverMessageSearch implements RemainsSearch {
     }
     const ofFeatures = this.#features.flatMap((feature) => feature.remains?.(this) ?? [])
     return [
-      ...[...this.#found].flatMap(([{ advice, what }, items]) => listSentence(what, items, advice)),
+      ...[...this.#leftoversByKind].flatMap(([{ advice, what }, items]) => listSentence(what, items, advice)),
       // Check again, because a consumer may have sent a message back for retry meanwhile.
       ...(waiting.length > 0 ? waiting : await this.#describeWaiting()),
       ...ofFeatures,
@@ -86,7 +86,7 @@ export class LeftoverMessageSearch implements RemainsSearch {
     const owner = groupOfTopic(name)
     const isShared =
       shareOf(catalogue.get(TOPICS, name), catalogue.group) && !catalogue.isDisputedHere(TOPICS.name, name)
-    if (owner === undefined && (mappings.get(name) || !isShared)) this.#add(KINDS.local, name)
+    if (owner === undefined && (mappings.get(name) || !isShared)) this.#add(LEFTOVER_KINDS.local, name)
     if (!store.queues.has(name)) return
     const ownReaders: string[] = []
     for (const feature of this.#features) {
@@ -95,15 +95,21 @@ export class LeftoverMessageSearch implements RemainsSearch {
     }
     const readers = consumerGroupsOf(this.#broker, name).filter((group) => !ownReaders.includes(group))
     for (const group of readers) this.#countConsumerLag(name, group)
-    if (owner === undefined && this.#keepsHistory(name)) this.count(KINDS.kept, this.#sizeOf(name), name)
+    if (owner === undefined && this.#keepsHistory(name))
+      this.count(LEFTOVER_KINDS.kept, this.#messageCountOf(name), name)
     else if (readers.length + ownReaders.length === 0 && !isFed) await this.#countUnreadTopic(name, owner)
   }
 
   async #countUnreadTopic(name: string, owner: string | undefined): Promise<void> {
     if (owner !== undefined && isDlqTopic(name)) {
       const { all, open = all } = await GroupReports.of(this.#broker).letters.of(owner)
-      this.count(KINDS.letters, open, name)
-    } else this.count(owner === undefined ? KINDS.unread : KINDS.retries, this.#sizeOf(name), name)
+      this.count(LEFTOVER_KINDS.letters, open, name)
+    } else
+      this.count(
+        owner === undefined ? LEFTOVER_KINDS.unread : LEFTOVER_KINDS.retries,
+        this.#messageCountOf(name),
+        name,
+      )
   }
 
   #keepsHistory(topic: string): boolean {
@@ -112,7 +118,7 @@ export class LeftoverMessageSearch implements RemainsSearch {
     return policy.isCompacted || keptMsOf(policy, brokerMs) > brokerMs
   }
 
-  #sizeOf(topic: string): number {
+  #messageCountOf(topic: string): number {
     const { store, views } = this.#broker
     return store.queues.allOf(topic).reduce((sum, queue) => sum + views.of(queue, 'all').lag(), 0)
   }
@@ -126,11 +132,11 @@ export class LeftoverMessageSearch implements RemainsSearch {
       if (state) held += inFlight.heldCount(state, queue.queueId)
     }
     this.count(
-      groupOfTopic(topic) === undefined ? KINDS.backlog : KINDS.retries,
+      groupOfTopic(topic) === undefined ? LEFTOVER_KINDS.backlog : LEFTOVER_KINDS.retries,
       lag,
       `${topic} for ${group}`,
     )
-    this.count(KINDS.pops, held, `${topic} for ${group}`)
+    this.count(LEFTOVER_KINDS.pops, held, `${topic} for ${group}`)
   }
 
   /** Describes the messages that are not in their queues yet, such as timers. */
@@ -148,12 +154,12 @@ export class LeftoverMessageSearch implements RemainsSearch {
       ...countSentence(
         'timers',
         timers,
-        `The last is due at ${await this.#lastTimer()}. Wait, or recall them: see ternmq delay list`,
+        `The last is due at ${await this.#lastTimerText()}. Wait, or recall them: see ternmq delay list`,
       ),
     ]
   }
 
-  async #lastTimer(): Promise<string> {
+  async #lastTimerText(): Promise<string> {
     let [count, isRolled, lastMs] = [0, false, this.#broker.host.clock.nowMs()]
     for await (const { dueMs, kind } of this.#broker.timers.upcoming()) {
       lastMs = dueMs
@@ -169,6 +175,6 @@ export class LeftoverMessageSearch implements RemainsSearch {
   }
 
   #add(kind: RemainsKind, item: string): void {
-    if (!this.#found.get(kind)?.push(item)) this.#found.set(kind, [item])
+    if (!this.#leftoversByKind.get(kind)?.push(item)) this.#leftoversByKind.set(kind, [item])
   }
 }

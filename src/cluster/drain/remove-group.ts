@@ -13,7 +13,7 @@ import { editMachine } from '../operations/assignments.ts'
 import type { OperationType, Proposal, Step } from '../operations/operation-type.ts'
 import { rankedGroups } from '../topics/placement.ts'
 import { newTopicId, replaceShare } from '../topics/topic-entries.ts'
-import { BATCH_COUNT, batchOf, type DrainView } from './drain-view.ts'
+import { BATCH_COUNT, type DrainView, nextBatchEdit } from './drain-view.ts'
 import { nextFirstGroup } from './first-group.ts'
 import { countSentence, listSentence } from './sentences.ts'
 import { Substitutes } from './substitutes.ts'
@@ -84,7 +84,7 @@ export class RemoveGroup implements OperationType<RemoveGroupPlan> {
     return { progress, end: 'done', edit: (draft) => draft.delete(CLOSED_GROUPS, group) }
   }
 
-  /** Returns the removal edit. Counts again: since the plan, messages may have arrived, or the drain was undone. */
+  /** Returns the edit that removes the group. Recounts the leftover messages, which may have changed since the plan. */
   async #removalEdit({ acceptsLoss, group }: RemoveGroupPlan): Promise<Edit> {
     const view = this.#view
     const losses = acceptsLoss ? [] : await this.#lossesOf(group, view.entryOf(group).state)
@@ -95,7 +95,7 @@ export class RemoveGroup implements OperationType<RemoveGroupPlan> {
       if (!acceptsLoss && draft.get(GROUPS, group)?.state !== 'drained')
         throw new MqError('refused', `the drain of ${group} was undone`)
       if (handOver) handOver(draft)
-      else this.#leave(draft, group)
+      else this.#deleteGroupEntry(draft, group)
     }
   }
 
@@ -133,7 +133,7 @@ export class RemoveGroup implements OperationType<RemoveGroupPlan> {
     ]
   }
 
-  #leave(draft: CatalogueDraft, group: string): void {
+  #deleteGroupEntry(draft: CatalogueDraft, group: string): void {
     const { catalogue } = this.#view
     const hasSlots = planOf(catalogue).countsOf(group) !== undefined
     draft.delete(GROUPS, group)
@@ -184,7 +184,7 @@ export class RemoveGroup implements OperationType<RemoveGroupPlan> {
             replaceShare(draft, name, group, placeOf(name)),
       ),
     ]
-    return batchOf(edits, (draft, edit) => edit(draft))
+    return nextBatchEdit(edits, (draft, edit) => edit(draft))
   }
 
   #vhostsOn(group: string): string[] {

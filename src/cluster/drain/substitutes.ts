@@ -5,7 +5,7 @@ import { type Share, shareOf, TOPICS, type TopicEntry } from '../../protocol/cat
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import { rankedGroups } from '../topics/placement.ts'
 import { newTopicId, removeShares, withShare } from '../topics/topic-entries.ts'
-import { BATCH_COUNT, type BatchEdit, batchOf, type DrainView } from './drain-view.ts'
+import { BATCH_COUNT, type BatchEdit, type DrainView, nextBatchEdit } from './drain-view.ts'
 
 /**
  * Adds substitute queues on other groups for topics that only the draining group accepts sends for. They open first for
@@ -29,21 +29,21 @@ export class Substitutes {
   /** Returns the topics that need substitute queues and have none. */
   topicsWithoutSubstitute(countMax?: number): Promise<string[]> {
     const { catalogue } = this.#view
-    const isUnsupportedRequest = (entry: TopicEntry, topic: string): boolean => {
+    const needsSubstitute = (entry: TopicEntry, topic: string): boolean => {
       const known = catalogue.get(SUBSTITUTES, this.#keyOf(topic))
       return (
         takesSends(shareOf(entry, this.#group)) &&
         !this.#otherShares(entry).some((share) => takesSends(share) || share.group === known?.to)
       )
     }
-    return this.#view.topicsOn(this.#group, isUnsupportedRequest, countMax)
+    return this.#view.topicsOn(this.#group, needsSubstitute, countMax)
   }
 
   async addEdit(): Promise<BatchEdit> {
     const topics = await this.topicsWithoutSubstitute(BATCH_COUNT)
     if (topics.length === 0) return undefined
     const heirs = await this.#view.replacementGroupsOf(this.#group)
-    return batchOf(topics, (draft, topic) => {
+    return nextBatchEdit(topics, (draft, topic) => {
       const entry = draft.get(TOPICS, topic)
       const own = shareOf(entry, this.#group)
       const [present] = entry ? this.#otherShares(entry) : []
@@ -67,7 +67,7 @@ export class Substitutes {
     })
   }
 
-  /** Makes consumer groups start at the first message of the new queues. Also proves that all changes are applied. */
+  /** Makes consumer groups start at the first message of the new queues. Success proves all changes are applied. */
   async addReaders(): Promise<void> {
     const { all } = this
     for (const group of new Set(all.map(({ to }) => to))) {
@@ -77,7 +77,7 @@ export class Substitutes {
   }
 
   openEdit(): BatchEdit {
-    return batchOf(
+    return nextBatchEdit(
       this.all.filter(({ isOpen }) => !isOpen),
       (draft, substitute) => {
         editPerm(draft, substitute, (perm) => perm | Permission.WRITE)
@@ -88,7 +88,7 @@ export class Substitutes {
 
   /** Returns the edit that undoes the substitutes. Queues that may have messages stay readable. */
   undoEdit(): BatchEdit {
-    return batchOf(this.all, (draft, substitute) => {
+    return nextBatchEdit(this.all, (draft, substitute) => {
       const { isNew, isOpen, to, topic } = substitute
       draft.delete(SUBSTITUTES, this.#keyOf(topic))
       if (!takesSends(shareOf(draft.get(TOPICS, topic), this.#group))) return
@@ -98,7 +98,7 @@ export class Substitutes {
   }
 
   cleanupEdit(): BatchEdit {
-    return batchOf(this.all, (draft, { topic }) => draft.delete(SUBSTITUTES, this.#keyOf(topic)))
+    return nextBatchEdit(this.all, (draft, { topic }) => draft.delete(SUBSTITUTES, this.#keyOf(topic)))
   }
 
   #otherShares({ shares }: TopicEntry): Share[] {

@@ -12,7 +12,7 @@ interface CommitForwarderParts {
   readonly tables: Pick<Broker['tableCopies'], 'ownCommits' | 'ownCommitsSent'>
   /** Returns the master's address, or undefined while the slave is not replicating. */
   readonly masterAddress: () => string | undefined
-  /** @throws MqError connectionLost, timeout */
+  /** Sends a request to the master. @throws MqError connectionLost, timeout */
   readonly invoke: (
     address: string,
     command: { readonly code: number; readonly extFields: Readonly<Record<string, string>> },
@@ -35,7 +35,7 @@ export class CommitForwarder {
   }
 
   start(): void {
-    this.#timer = this.#parts.clock.after(INTERVAL_MS, () => void this.#forwardAgain())
+    this.#timer = this.#parts.clock.after(INTERVAL_MS, () => void this.#forwardPeriodically())
   }
 
   stop(): void {
@@ -43,7 +43,7 @@ export class CommitForwarder {
     this.#timer?.cancel()
   }
 
-  async #forwardAgain(): Promise<void> {
+  async #forwardPeriodically(): Promise<void> {
     try {
       await this.#forward()
     } catch (error) {
@@ -61,7 +61,7 @@ export class CommitForwarder {
     }
   }
 
-  /** @returns false if the commit must be sent again later */
+  /** Sends one offset commit to the master. @returns false if it must be sent again later */
   async #sendCommit(address: string, commit: SlaveCommit): Promise<boolean> {
     const { invoke, log } = this.#parts
     const { group: consumerGroup, offset, queueId, topic } = commit

@@ -56,7 +56,7 @@ export async function findCompetitor(search: CompetitorSearch): Promise<Competit
   const registered = await registeredMembers(client, { brokerName, log, namesrvAddrs })
   const addresses = new Set([...registered.map(([, address]) => address), ...slaves, ...otherSlaves])
   addresses.delete(ownAddress)
-  const others = await Promise.all([...addresses].map((address) => stateOf(requests, address)))
+  const others = await Promise.all([...addresses].map((address) => fetchBrokerState(requests, address)))
   const master = others.find(
     ({ role, status }) =>
       role === 'master' && status?.waitsFor === undefined && !isReplaced(status?.epochs ?? [], search.epochs),
@@ -101,7 +101,7 @@ export interface CompetitorSearchResult {
 interface OwnHistory {
   /** Ids of the log's epochs (master terms). */
   readonly epochs: readonly string[]
-  /** The epoch that another log must contain to be a continuation of this one. */
+  /** The epoch that another broker's log must contain to count as a continuation of this log. */
   readonly since: string | undefined
 }
 
@@ -129,7 +129,7 @@ export function hasLaterMasterMessages(
 
 interface OwnLog extends OwnHistory {
   readonly end: number
-  /** Whether all of the last master's messages must be here, as for a former slave or a SYNC_MASTER. */
+  /** Whether this broker must have all of the last master's messages, as a former slave or a SYNC_MASTER must. */
   readonly isPromised: boolean
 }
 
@@ -155,7 +155,7 @@ export interface Successor {
 }
 
 interface LeaveMasterOptions {
-  /** `host:port` of the master to leave. Empty for the one that the slave replicates now. */
+  /** `host:port` of the master that the slave must disconnect from. Empty for the one that it replicates now. */
   readonly master: string
   readonly secret: string
   /** The broker that replaces the master. Undefined if this broker does not know its log end yet. */
@@ -200,7 +200,7 @@ export interface OtherBroker {
   readonly status: ReplicationStatus | undefined
 }
 
-async function stateOf(requests: GroupRequests, address: string): Promise<OtherBroker> {
+async function fetchBrokerState(requests: GroupRequests, address: string): Promise<OtherBroker> {
   const role = await requests.roleAt(address)
   const status = role === 'none' ? undefined : await requests.statusAt(address, BUSY_MS_MAX)
   const logEnd = status?.self.logEnd ?? (role === 'slave' ? await requests.logEndAt(address) : 0)

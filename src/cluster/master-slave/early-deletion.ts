@@ -19,17 +19,17 @@ interface EarlyDeletionParts {
 export class EarlyDeletion {
   readonly #parts: EarlyDeletionParts
   /** Last known start of the master's log. Undefined while this slave has space and lacks nothing. */
-  #keptFrom: number | undefined
+  #masterLogStartSeen: number | undefined
   #timer: Timer | undefined
   #isStopped = false
 
   constructor(parts: EarlyDeletionParts) {
     this.#parts = parts
-    this.#keptFrom = parts.note.masterLogStart
+    this.#masterLogStartSeen = parts.note.masterLogStart
   }
 
   start(): void {
-    if (this.#keptFrom !== undefined) this.#scheduleRefresh()
+    if (this.#masterLogStartSeen !== undefined) this.#scheduleRefresh()
   }
 
   stop(): void {
@@ -40,14 +40,14 @@ export class EarlyDeletion {
   /** Describes the messages that this slave has deleted too early. Undefined if there are none. */
   get problem(): string | undefined {
     const { expiredEnd } = this.#parts.store
-    const bytes = expiredEnd - (this.#keptFrom ?? expiredEnd)
+    const bytes = expiredEnd - (this.#masterLogStartSeen ?? expiredEnd)
     if (bytes <= 0) return undefined
     return `its disk was full, so it has deleted the oldest ${bytes} bytes of messages before its master. Give it more space. It is complete when the master has deleted them too, or after a start with an empty folder`
   }
 
   /** Returns the log offset up to which this slave may delete messages to free disk space. */
   forcibleEnd(): number {
-    const keptFrom = this.#keptFrom ?? this.#parts.store.expiredEnd
+    const keptFrom = this.#masterLogStartSeen ?? this.#parts.store.expiredEnd
     this.#save(keptFrom)
     this.#scheduleRefresh()
     return this.#parts.isStrict ? keptFrom : Number.POSITIVE_INFINITY
@@ -60,7 +60,7 @@ export class EarlyDeletion {
 
   async #refresh(): Promise<void> {
     const { masterLogStart, store } = this.#parts
-    const keptFrom = Math.max(await masterLogStart(), this.#keptFrom ?? 0)
+    const keptFrom = Math.max(await masterLogStart(), this.#masterLogStartSeen ?? 0)
     this.#timer = undefined
     if (this.#isStopped) return
     const isOver = keptFrom >= store.expiredEnd && !store.needsSpace
@@ -70,7 +70,7 @@ export class EarlyDeletion {
 
   #save(keptFrom: number | undefined): void {
     const { host, note } = this.#parts
-    this.#keptFrom = keptFrom
+    this.#masterLogStartSeen = keptFrom
     try {
       note.setMasterLogStart(keptFrom)
     } catch (error) {

@@ -48,7 +48,7 @@ export class JoiningSlaves {
     if (left.length < note.joining.length) this.#save(left)
   }
 
-  /** Number of slaves that may have the log, besides those at these addresses. */
+  /** Returns the number of slaves that may have a copy of the log, excluding those at these addresses. */
   countBesides(addresses: readonly string[]): number {
     const { joining, replicaCount } = this.#parts.note
     const present = joining.filter(({ address }) => addresses.includes(address))

@@ -40,10 +40,10 @@ export async function endsAlike(
     : typeof rest !== 'string' && rest.equals(readLog(log, restAt, rest.length))
 }
 
-/** Another broker's record at an offset, or its stamp if queries hide it. Undefined if no whole record begins there. */
+/** Another broker's record at an offset, or its stamp if queries hide the record. Undefined if none begins there. */
 type RemoteRecord = Buffer | string | undefined
 
-/** @throws MqError connectionLost, timeout */
+/** Requests another broker's record at a log offset. @throws MqError connectionLost, timeout */
 export async function remoteRecordAt(
   requests: Pick<GroupRequests, 'invoke'>,
   address: string,

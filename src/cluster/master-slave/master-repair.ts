@@ -28,9 +28,7 @@ export class MasterRepair {
     const { calls } = master
     this.#parts = parts
     this.#master = master
-    this.joining = new JoiningSlaves(parts, master, (slave) =>
-      this.#repairer.segments.isUnsupportedRequest(slave),
-    )
+    this.joining = new JoiningSlaves(parts, master, (slave) => this.#repairer.segments.isRepairing(slave))
     this.#scope = new Scope(host.clock)
     this.#service = new RangeService({ store, calls, isMaster: true })
     this.#repairer = new LogRepairer({
@@ -43,8 +41,8 @@ export class MasterRepair {
   }
 
   /** Whether a slave is still fetching missing parts of the log or of segments. */
-  isUnsupportedRequest(slave: string): boolean {
-    return this.#service.isUnsupportedRequest(slave) || this.#repairer.segments.isUnsupportedRequest(slave)
+  isRepairing(slave: string): boolean {
+    return this.#service.isRepairing(slave) || this.#repairer.segments.isRepairing(slave)
   }
 
   start(): void {
@@ -69,7 +67,7 @@ export class MasterRepair {
     store.extendTo(slave.end)
   }
 
-  /** Called when a slave is accepted. An empty or new slave cannot confirm the log end, so all others must. */
+  /** Called when a slave is accepted. An empty or new one cannot confirm the master's log end, so all others must. */
   connected(slave: SlaveHello): void {
     const { note, store } = this.#parts
     const { damage, log } = store
@@ -81,7 +79,7 @@ export class MasterRepair {
     damage.tryToSave()
   }
 
-  /** Calls back once this master has all that it needs to accept messages, and repeats that until `stop`. */
+  /** Calls back when this master's log is complete enough to accept messages, and at each poll until `stop`. */
   whenComplete(callback: (wasEndInDoubt: boolean) => void): void {
     const { config, host, store } = this.#parts
     const { damage } = store
@@ -95,7 +93,7 @@ export class MasterRepair {
           ? this.#describeAbsentSlaves(this.#master.calls.peers())
           : undefined
       if (others !== undefined) {
-        damage.obstacle = this.#obstacle(others)
+        damage.obstacle = this.#waitReasonText(others)
         return
       }
       damage.isEndOpen = false
@@ -104,7 +102,7 @@ export class MasterRepair {
     })
   }
 
-  #obstacle(others: string): string {
+  #waitReasonText(others: string): string {
     const { config, note, store } = this.#parts
     const wait = store.damage.isEndOpen
       ? awaitedReplicasText(others)

@@ -29,7 +29,7 @@ import { readAtSlaves } from './slave-read-requests.ts'
 /** A slave is in sync if it has all messages that are older than this. */
 const IN_SYNC_MS_MAX = 5000
 
-/** How long a slave that takes over may need for the last messages. */
+/** How long a slave that is about to become the master may take to copy the last messages. */
 const LAST_COPY_MS_MAX = 5000
 const COPY_POLL_MS = 10
 
@@ -170,7 +170,7 @@ export class MasterReplication implements Replication {
     return this.#replicaCount.value
   }
 
-  /** @throws MqError refused; the disk's error */
+  /** Lowers the stored number of replicas. @throws MqError refused; the disk's error */
   lowerReplicas(count: number): void {
     this.#replicaCount.lower(count, this.#master.caughtUpCount)
     if (count <= this.#master.caughtUpCount)
@@ -199,7 +199,7 @@ export class MasterReplication implements Replication {
     this.#rocketmqSlaveCheck.connected(lines)
   }
 
-  /** Steps down for a slave with a later master's messages, as the startup search would if that slave were running. */
+  /** Steps down if a connecting slave has a later master's messages. The startup search misses a slave that is down. */
   #yieldsTo({ address, end, epochs }: SlaveHello): boolean {
     const { config, note, store } = this.#parts
     if (this.#start.isDecided || !(this.isHeld || config.strictReplication)) return false
@@ -316,7 +316,7 @@ export class MasterReplication implements Replication {
       lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
       // Judge the lag by age, not by bytes: under load, the newest messages are always in transit.
       ...this.#lags.of(member?.address ?? address, () => missingSinceMs(store, ackedEnd)),
-      ...(member && this.repair.isUnsupportedRequest(member.address) && { isInSync: false }),
+      ...(member && this.repair.isRepairing(member.address) && { isInSync: false }),
       bytesPerSecond,
     }
   }

@@ -10,7 +10,7 @@ export class MasterTime {
   readonly #clock: GroupClock
   readonly #log: Logger
   #timer: Timer | undefined
-  #isWrong = false
+  #isClockWrong = false
   #isStopped = false
 
   constructor(clock: GroupClock, log: Logger) {
@@ -26,7 +26,7 @@ export class MasterTime {
     })
   }
 
-  /** Stops following. The clock is no longer shared, because a master has nobody to confirm a clock jump. */
+  /** Stops following the master's clock. As a master, this broker has no other clock to confirm a time jump. */
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
@@ -46,11 +46,11 @@ export class MasterTime {
     clock.isShared = true
     clock.markSettled()
     const { aheadMs } = clock
-    if (aheadMs !== 0 && !this.#isWrong)
+    if (aheadMs !== 0 && !this.#isClockWrong)
       this.#log.warn(
         { aheadMs },
         `the clock of this slave is ${clockOffsetText(aheadMs)} its master; using the master's time. Synchronise both clocks (NTP)`,
       )
-    this.#isWrong = aheadMs !== 0
+    this.#isClockWrong = aheadMs !== 0
   }
 }

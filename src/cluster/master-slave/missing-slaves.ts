@@ -3,7 +3,7 @@ import type { HaIdentity } from '../../replication/stream/handshake.ts'
 
 type Slave = Pick<HaIdentity, 'address' | 'brokerId'>
 
-const PROBLEM =
+const MISSING_SLAVE_TEXT =
   'it is not connected any more. Start it, or another slave with its brokerId. ' +
   'If it was removed on purpose, lower the number of replicas: ternmq broker set-replicas'
 
@@ -25,10 +25,10 @@ export class MissingSlaves {
     this.#slaves = this.#slaves.filter(({ address }) => except.includes(address))
   }
 
-  /** @param present the slaves that are connected or refused now */
+  /** Returns the statuses of the missing slaves. @param present the slaves that are connected or refused now */
   list(present: readonly ReplicaStatus[]): ReplicaStatus[] {
     return this.#slaves
       .filter(({ address }) => !present.some((slave) => slave.address === address))
-      .map((slave) => ({ ...NO_REPLICA, ...slave, problem: PROBLEM }))
+      .map((slave) => ({ ...NO_REPLICA, ...slave, problem: MISSING_SLAVE_TEXT }))
   }
 }

@@ -19,8 +19,8 @@ export class PeerHosts {
   readonly #parts: { readonly clock: Clock; readonly log: Logger }
   readonly #lookup: Lookup
   #lookedUpMs = Number.NEGATIVE_INFINITY
-  /** Host names that the last lookup could not resolve. */
-  readonly #unknown = new Set<string>()
+  /** Peer host names that the last DNS lookup could not resolve. */
+  readonly #unresolvedNames = new Set<string>()
 
   constructor(
     names: readonly string[],
@@ -45,17 +45,17 @@ export class PeerHosts {
     const nowMs = this.#parts.clock.monoMs()
     if (nowMs - this.#lookedUpMs < LOOKUP_INTERVAL_MS) return
     this.#lookedUpMs = nowMs
-    for (const name of this.#names) if (isIP(name) === 0) void this.#find(name)
+    for (const name of this.#names) if (isIP(name) === 0) void this.#resolveName(name)
   }
 
-  async #find(name: string): Promise<void> {
+  async #resolveName(name: string): Promise<void> {
     try {
       this.#addresses.set(name, await this.#lookup(name))
-      this.#unknown.delete(name)
+      this.#unresolvedNames.delete(name)
     } catch (error) {
       // Log this only once, because unknown clients can trigger many lookups.
-      const isNew = !this.#unknown.has(name)
-      this.#unknown.add(name)
+      const isNew = !this.#unresolvedNames.has(name)
+      this.#unresolvedNames.add(name)
       const text = 'could not find the address of a host that haRocketmqPeers or haMasterAddress names'
       if (isNew) this.#parts.log.warn({ name, error: messageOf(error) }, text)
     }

@@ -23,7 +23,7 @@ export class ReplicaCount {
     this.value = parts.note.replicaCount
   }
 
-  /** Copies that a send needs. A new SYNC_MASTER waits for a slave, so only an operator's count can lower this. */
+  /** Copies that a send needs. Even a new SYNC_MASTER needs a slave, unless an operator lowers the replica count. */
   get copiesNeeded(): number {
     const { config, note } = this.#parts
     if (config.brokerRole !== 'SYNC_MASTER') return 1
@@ -43,7 +43,7 @@ export class ReplicaCount {
     onChange()
   }
 
-  /** @throws MqError refused; the disk's error */
+  /** Lowers the replica count at an operator's request. @throws MqError refused; the disk's error */
   lower(count: number, presentCount: number): void {
     const { log, note, onChange } = this.#parts
     if (count > this.value)

@@ -18,7 +18,7 @@ interface ReplicaGroupState {
   readonly self: (ReplicaIdentity & { readonly replicaId: string }) | undefined
   /** `host:port` of the slaves that this broker had as a master. */
   readonly slaves: readonly string[]
-  /** The broker ids of those slaves. */
+  /** The broker ids of the slaves that this broker had as a master. */
   readonly slaveIds: readonly number[]
   /** `host:port` of the slaves that the NameServers listed, some of which are RocketMQ brokers. */
   readonly registered: readonly string[]
@@ -27,7 +27,7 @@ interface ReplicaGroupState {
   /** Address of the former slave that is the master now; '' if there is none. */
   readonly replacedBy: string
   /**
-   * `host:port` of this broker's former masters and their replicas. Version 0.2.0 drops the field; a master resends it.
+   * `host:port` of this broker's former masters and their replicas. If version 0.2.0 drops them, a master resends them.
    */
   readonly others: readonly string[]
   /** Whether this broker was a slave when it last ran. */
@@ -128,7 +128,7 @@ export class ReplicaGroupFile {
   addOthers(addresses: readonly string[]): void {
     const others = [...new Set([...this.#content.others, ...addresses])]
     if (others.length > this.#content.others.length)
-      this.#put({ ...this.#content, others: others.slice(-SLAVES_MAX) })
+      this.#save({ ...this.#content, others: others.slice(-SLAVES_MAX) })
   }
 
   get replicaCount(): number {
@@ -146,17 +146,17 @@ export class ReplicaGroupFile {
 
   setReplicaCount(replicaCount: number, isCountLowered = false): void {
     if (replicaCount !== this.replicaCount || isCountLowered !== this.isCountLowered)
-      this.#put({ ...this.#content, replicaCount, isCountLowered })
+      this.#save({ ...this.#content, replicaCount, isCountLowered })
   }
 
   get joining(): readonly JoiningSlave[] {
     return this.#content.joining
   }
 
-  /** @throws the disk's error. The new list still applies in memory until a restart */
+  /** Saves the list of slaves that are still copying. @throws the disk's error; the list then applies in memory only */
   setJoining(joining: readonly JoiningSlave[]): void {
     this.#content = { ...this.#content, joining: joining.slice(-SLAVES_MAX) }
-    this.#put(this.#content)
+    this.#save(this.#content)
   }
 
   get masterLogStart(): number | undefined {
@@ -164,7 +164,7 @@ export class ReplicaGroupFile {
   }
 
   setMasterLogStart(masterLogStart: number | undefined): void {
-    if (masterLogStart !== this.masterLogStart) this.#put({ ...this.#content, masterLogStart })
+    if (masterLogStart !== this.masterLogStart) this.#save({ ...this.#content, masterLogStart })
   }
 
   /** The broker ids of the known slaves. */
@@ -178,7 +178,7 @@ export class ReplicaGroupFile {
   }
 
   recordForcedPromotion(decision: ForcedPromotion): void {
-    this.#put({ ...this.#content, decision })
+    this.#save({ ...this.#content, decision })
   }
 
   /** Records this broker's role and address when it starts as a master or a slave. */
@@ -186,8 +186,8 @@ export class ReplicaGroupFile {
     const { self } = this.#content
     const isOutdated = self ? self.address !== place.address || self.brokerId !== place.brokerId : isSlave
     const content = { ...this.#content, self: { ...place, replicaId: this.replicaIdAt(place) } }
-    if (this.wasSlave !== isSlave) this.#put({ ...content, wasSlave: isSlave, masterLogStart: undefined })
-    else if (isOutdated) this.#put(content)
+    if (this.wasSlave !== isSlave) this.#save({ ...content, wasSlave: isSlave, masterLogStart: undefined })
+    else if (isOutdated) this.#save(content)
   }
 
   /** Whether a broker has replicated this one since this one's last start. */
@@ -201,7 +201,7 @@ export class ReplicaGroupFile {
     const slaves = [...new Set([...this.slaves, address])].slice(-SLAVES_MAX)
     const slaveIds = [...new Set([...this.slaveIds, brokerId])].slice(-SLAVES_MAX)
     const isKnown = this.slaves.includes(address) && this.slaveIds.includes(brokerId)
-    if (!isKnown) this.#put({ ...this.#content, slaves, slaveIds })
+    if (!isKnown) this.#save({ ...this.#content, slaves, slaveIds })
   }
 
   /** Slaves that the NameServers listed while a RocketMQ broker replicated this one. */
@@ -212,20 +212,20 @@ export class ReplicaGroupFile {
   addRegistered(addresses: readonly string[]): void {
     const registered = [...new Set([...this.registered, ...addresses])].slice(-SLAVES_MAX)
     if (addresses.some((address) => !this.registered.includes(address)))
-      this.#put({ ...this.#content, registered })
+      this.#save({ ...this.#content, registered })
   }
 
   /** Records that a former slave is the master now. */
   recordReplacedBy(address: string): void {
-    if (this.replacedBy !== address) this.#put({ ...this.#content, replacedBy: address })
+    if (this.replacedBy !== address) this.#save({ ...this.#content, replacedBy: address })
   }
 
-  /** Called when this broker follows another one, or an operator has made it the master again. */
+  /** Forgets which slave replaced this broker. Called when it follows another, or is made the master again. */
   settled(): void {
-    if (this.replacedBy !== '') this.#put({ ...this.#content, replacedBy: '' })
+    if (this.replacedBy !== '') this.#save({ ...this.#content, replacedBy: '' })
   }
 
-  #put(content: ReplicaGroupState): void {
+  #save(content: ReplicaGroupState): void {
     this.#disk.mkdirSync(dirname(this.#file.path))
     this.#file.replaceSync(content)
     this.#content = content

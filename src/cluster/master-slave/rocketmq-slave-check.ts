@@ -2,14 +2,14 @@ import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { type RocketmqRefusal, SAVE_OR_DELETE } from '../../replication/master/rocketmq-slaves.ts'
+import { DIVERGED_SLAVE_ADVICE, type RocketmqRefusal } from '../../replication/master/rocketmq-slaves.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import { endsAlike, type OtherLog } from './last-record.ts'
 import type { ReplicaGroupFile } from './replica-group-file.ts'
 
-/** How often an empty slave that cannot be compared is refused. A slave that has just started responds late. */
+/** How often an empty RocketMQ slave is refused while it cannot be checked. A starting one responds late. */
 const EMPTY_REFUSALS_MAX = 3
 
 interface RocketmqSlaveCheckParts {
@@ -32,24 +32,24 @@ export class RocketmqSlaveCheck {
   readonly #parts: RocketmqSlaveCheckParts
   readonly #connections: Promise<ClusterConnections>
   /** How often an empty slave could not be compared, by host. */
-  readonly #uncompared = new Map<string, number>()
-  #connect: (lines: ClusterConnections) => void = () => undefined
+  readonly #refusalCounts = new Map<string, number>()
+  #resolveConnections: (lines: ClusterConnections) => void = () => undefined
 
   constructor(parts: RocketmqSlaveCheckParts) {
     this.#parts = parts
     this.#connections = new Promise((resolve) => {
-      this.#connect = resolve
+      this.#resolveConnections = resolve
     })
   }
 
   /** Called when this broker can send requests to others. Until then, slaves wait. */
   connected(lines: ClusterConnections): void {
-    this.#connect(lines)
+    this.#resolveConnections(lines)
   }
 
   /** Records the registered slaves when a RocketMQ slave connects, in case no NameServer responds later. */
   async recordSlaveAddresses(): Promise<void> {
-    await this.#registered(await this.#connections)
+    await this.#registeredSlaves(await this.#connections)
   }
 
   /**
@@ -67,7 +67,7 @@ export class RocketmqSlaveCheck {
         (near.length > 0 ? near : slaves).map((address) => this.#compare(requests, { address, logEnd: end })),
       )
       if (refusals.length > 0) {
-        this.#uncompared.delete(host)
+        this.#refusalCounts.delete(host)
         return refusals.find((refusal) => refusal !== undefined)
       }
     } catch (error) {
@@ -75,7 +75,7 @@ export class RocketmqSlaveCheck {
     }
     // A log end of at most 1 means an empty slave, because no message ends at offset 1.
     if (end <= 1 && !this.#mayRespondLater(host)) return undefined
-    // This happens while the slave starts or stops. It tries again after 5 s.
+    // No slave matches while the connecting one starts or stops. It tries again after 5 s.
     const reason =
       `its log could not be compared with that of this master, because no known slave has a log that ends at ${end}. ` +
       'If this stays so, check that the NameServers respond, and that this master can reach the brokerIP1 of the slave'
@@ -83,12 +83,12 @@ export class RocketmqSlaveCheck {
   }
 
   #mayRespondLater(host: string): boolean {
-    const count = (this.#uncompared.get(host) ?? 0) + 1
-    this.#uncompared.set(host, count)
+    const count = (this.#refusalCounts.get(host) ?? 0) + 1
+    this.#refusalCounts.set(host, count)
     return this.#parts.note.registered.length > 0 && count <= EMPTY_REFUSALS_MAX
   }
 
-  /** @throws MqError connectionLost, timeout */
+  /** Compares a slave's file size and last message with this log. @throws MqError connectionLost, timeout */
   async #compare(requests: GroupRequests, slave: OtherLog): Promise<RocketmqRefusal | undefined> {
     const { log } = this.#parts.store
     const { fileBytes } = log.files
@@ -102,20 +102,20 @@ export class RocketmqSlaveCheck {
     }
     if (slave.logEnd === 0 || (await endsAlike(requests, log, slave))) return undefined
     return {
-      reason: `its last message differs from that of this master. ${SAVE_OR_DELETE}`,
+      reason: `its last message differs from that of this master. ${DIVERGED_SLAVE_ADVICE}`,
       isDiverged: true,
     }
   }
 
   /** Addresses of the slaves of this group whose log has this end. */
   async #slavesWith(lines: ClusterConnections, requests: GroupRequests, end: number): Promise<string[]> {
-    const addresses = await this.#registered(lines)
+    const addresses = await this.#registeredSlaves(lines)
     const ends = await Promise.all(addresses.map((address) => requests.logEndAt(address)))
     return addresses.filter((_, index) => ends[index] === end)
   }
 
   /** Addresses of the slaves that are registered, or were before. */
-  async #registered({ client, namesrvAddrs }: ClusterConnections): Promise<readonly string[]> {
+  async #registeredSlaves({ client, namesrvAddrs }: ClusterConnections): Promise<readonly string[]> {
     const { brokerName, log, note } = this.#parts
     const members = await registeredMembers(client, { brokerName, log, namesrvAddrs })
     const slaves = members.flatMap(([id, address]) => (id === MASTER_ID ? [] : address))

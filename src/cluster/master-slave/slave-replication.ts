@@ -35,7 +35,7 @@ const REPLICAS_WITH_ONE_SLAVE = 2
 interface SlaveStartOptions {
   readonly cluster: Cluster
   readonly namesrvAddrs: readonly string[]
-  /** Restarts this slave with an empty log. The copy is complete when it reaches `completeAt`. */
+  /** Restarts this slave with an empty log. The new copy counts as complete at log offset `completeAt`. */
   readonly startOver: (completeAt: number) => void
 }
 
@@ -48,7 +48,7 @@ export class SlaveReplication implements Replication {
   readonly #repairer: LogRepairer
   readonly #epochs: Epochs
   readonly #forwarder: CommitForwarder
-  readonly #time: MasterTime
+  readonly #masterTime: MasterTime
   readonly #tableRequests: TablePoller
   /** The master's address, if it is a RocketMQ broker. */
   #rocketmqMaster: string | undefined
@@ -69,7 +69,7 @@ export class SlaveReplication implements Replication {
   constructor(parts: ReplicationParts) {
     this.#parts = parts
     this.#openedMs = parts.host.clock.monoMs()
-    this.#time = new MasterTime(parts.store.groupClock, parts.host.log)
+    this.#masterTime = new MasterTime(parts.store.groupClock, parts.host.log)
     const shared = sharedParts(parts)
     this.#epochs = shared.epochs
     this.replicaId = shared.self.replicaId
@@ -142,17 +142,17 @@ export class SlaveReplication implements Replication {
     this.#applyMasterEnd()
   }
 
-  /** Called when caught up. A master unsure of its log end also sends table changes, and may know its end by now. */
+  /** Records that this slave has caught up, but only once the master is sure of its own log end. */
   #caughtUp(): void {
     this.#applyMasterEnd()
     if (this.#masterLogEnd === undefined) return
     this.#parts.broker.history.caughtUp.markCaughtUp()
-    // Save this, or the next start would doubt the log end again and hold this broker after a promotion.
+    // Save the confirmed log end, or the next start would doubt it, and refuse messages after a promotion.
     if (this.#hadOpenEnd) this.#parts.store.damage.tryToSave()
     this.#hadOpenEnd = false
   }
 
-  /** Begins to copy. */
+  /** Begins to replicate the master. */
   start({ cluster, namesrvAddrs, startOver }: SlaveStartOptions): void {
     this.#startOver = startOver
     this.#cluster = cluster
@@ -167,7 +167,7 @@ export class SlaveReplication implements Replication {
     this.#repairer.start()
     this.#earlyDeletion.start()
     this.#forwarder.start()
-    this.#time.start(() => {
+    this.#masterTime.start(() => {
       const address = this.isMasterUp ? this.#slave.master?.address : undefined
       if (address === undefined) return undefined
       return this.#isMasterRocketmq ? this.#askForEnd(address) : this.#requests.isTernmq(address)
@@ -178,13 +178,13 @@ export class SlaveReplication implements Replication {
   async stop(): Promise<void> {
     this.#earlyDeletion.stop()
     this.#forwarder.stop()
-    this.#time.stop()
+    this.#masterTime.stop()
     this.#tableRequests.stop()
     this.#repairer.stop()
     this.#slave.stop()
   }
 
-  /** Describes what is missing before the end of this log. Undefined if nothing is. */
+  /** Describes the data that this slave lacks before the end of its log. Undefined if there are no gaps. */
   get missingDataProblem(): string | undefined {
     return this.#parts.store.damage.problem ?? this.#earlyDeletion.problem
   }
@@ -202,9 +202,7 @@ export class SlaveReplication implements Replication {
     return this.#slave.refusal
   }
 
-  /**
-   * Why this slave keeps falling behind until an operator acts. Undefined without a master: nothing is missing then.
-   */
+  /** Why this slave keeps falling behind its master until an operator acts. Undefined while there is no master. */
   get staleness(): string | undefined {
     return this.#slave.status === 'refused' ? this.refusal?.reason : undefined
   }
@@ -358,7 +356,7 @@ export class SlaveReplication implements Replication {
     const address = this.isMasterUp ? this.#slave.master?.address : undefined
     try {
       const info = address === undefined ? undefined : await this.#runtimeInfo(address)
-      // Ignore this response if the master has begun to use segments, which the stream may not show yet.
+      // Ignore the reported log start if the master now uses segments, which the replication stream may not show yet.
       if (info && !info.has('commitLogExpiredOffset')) this.#masterLogStart = logStartIn(info)
     } catch (error) {
       this.#parts.host.log.debug({ master: address, error: messageOf(error) }, 'the master does not respond')
@@ -375,7 +373,7 @@ export class SlaveReplication implements Replication {
     isTernmq: async (address) => {
       const askedMs = this.#parts.host.clock.monoMs()
       const { body, code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
-      if (code === ResponseCode.SUCCESS) this.#time.applyStatus(body, askedMs)
+      if (code === ResponseCode.SUCCESS) this.#masterTime.applyStatus(body, askedMs)
       const isRocketmq = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
       if (isRocketmq || code === ResponseCode.SUCCESS) {
         this.#isMasterRocketmq = isRocketmq

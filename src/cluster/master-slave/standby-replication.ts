@@ -32,7 +32,7 @@ export class StandbyReplication implements Replication {
     this.#isCompetitorRocketmq = isRocketmq
   }
 
-  /** Always true, so that clients use the other broker. */
+  /** Always true, so that clients use the competing broker instead of this standby. */
   readonly isMasterUp = true
   /** Why this broker accepts no messages, and what to do. */
   get problem(): string {

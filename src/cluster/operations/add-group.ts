@@ -17,7 +17,7 @@ import { type ClusterView, placedGroupsOf, targetsOf } from './cluster-view.ts'
 import type { OperationType, Proposal, Step } from './operation-type.ts'
 import { MemberPlanner } from './planner/member-planner.ts'
 
-const MEMBERS_MAX = 9
+const GROUP_MEMBERS_MAX = 9
 
 interface AddGroupPlan {
   readonly group: string
@@ -31,7 +31,7 @@ export function addGroup(view: ClusterView): OperationType<AddGroupPlan> {
     name: 'add-group',
     readPlan: (fields) => ({ group: fields.text('group'), machines: fields.texts('machines') }),
     propose: (options) => propose(view, options),
-    step: (plan, isCancelled) => (isCancelled ? undo(view, plan) : watch(view, plan)),
+    step: (plan, isCancelled) => (isCancelled ? undo(view, plan) : awaitMembersStep(view, plan)),
   }
 }
 
@@ -46,7 +46,7 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
   return {
     title: `add group ${group}`,
     plan,
-    steps: placesOf(plan).map(
+    steps: memberLocationsOf(plan).map(
       ({ machine, name }) => `${group}: start ${name || 'a single broker'} on ${machine}`,
     ),
     notes: [
@@ -57,7 +57,7 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
     ],
     changes: [groupLock(group)],
     needs: [...new Set(machines)].map(machineLock),
-    edit: (draft) => assign(view, draft, plan),
+    edit: (draft) => assignMembers(view, draft, plan),
   }
 }
 
@@ -66,7 +66,7 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
  * `broker-a-0`.
  */
 function nameOf(view: ClusterView, options: JsonFields): string {
-  // The CLI sends the registered broker names, because some may be outside the catalogue.
+  // Also avoid the names registered at the NameServers, which the CLI sends: some may be outside the catalogue.
   const taken = new Set([...options.texts('registered'), ...placedGroupsOf(view).map(({ name }) => name)])
   const stem = view.catalogue.group.replace(/-\d+$/, '')
   let number = 1
@@ -86,10 +86,10 @@ async function machinesOf(view: ClusterView, options: JsonFields): Promise<strin
   const named = options.texts('machines')
   const usual = view.catalogue.get(GROUPS, view.catalogue.group)?.isRaft ? 3 : 1
   const count = options.integer('replicas', named.length || usual)
-  if (count < 1 || count > MEMBERS_MAX || count !== (named.length || count))
+  if (count < 1 || count > GROUP_MEMBERS_MAX || count !== (named.length || count))
     throw new MqError(
       'invalidParameter',
-      `a group needs 1 to ${MEMBERS_MAX} replicas, and a machine for each, got ${count} and ${named.length}`,
+      `a group needs 1 to ${GROUP_MEMBERS_MAX} replicas, and a machine for each, got ${count} and ${named.length}`,
     )
   const machineCount = [...view.catalogue.all(MACHINES)].length
   const isLone = machineCount === 1
@@ -113,8 +113,8 @@ async function machinesOf(view: ClusterView, options: JsonFields): Promise<strin
   return new MemberPlanner(targets, placedGroupsOf(view)).place(count).map(({ name }) => name)
 }
 
-function assign({ traits }: ClusterView, draft: CatalogueDraft, plan: AddGroupPlan): void {
-  const places = placesOf(plan)
+function assignMembers({ traits }: ClusterView, draft: CatalogueDraft, plan: AddGroupPlan): void {
+  const places = memberLocationsOf(plan)
   const peers = places.map(({ group, machine, name }) => {
     const before = activeMachine(draft, machine)
     draft.set(
@@ -127,8 +127,8 @@ function assign({ traits }: ClusterView, draft: CatalogueDraft, plan: AddGroupPl
   if (places.length > 1) for (const place of places) reassign(draft, place, { peers: peers.join(';') })
 }
 
-async function watch(view: ClusterView, plan: AddGroupPlan): Promise<Step<AddGroupPlan>> {
-  const [places, live] = [placesOf(plan), await view.live()]
+async function awaitMembersStep(view: ClusterView, plan: AddGroupPlan): Promise<Step<AddGroupPlan>> {
+  const [places, live] = [memberLocationsOf(plan), await view.live()]
   const recorded = live.groups.has(plan.group) ? view.catalogue.get(GROUPS, plan.group) : undefined
   const report = recorded?.isRaft ? await view.reportOf(plan.group) : undefined
   const isReady = ({ name }: MemberLocation): boolean | undefined =>
@@ -152,11 +152,11 @@ function undo({ catalogue }: ClusterView, plan: AddGroupPlan): Step<AddGroupPlan
     if (draft.get(GROUPS, plan.group)) throw new MqError('busy', `${plan.group} has just joined`)
     // The tombstone makes a running join fail, and `isCancelledGroup` refuses later ones.
     draft.delete(GROUPS, plan.group)
-    for (const place of placesOf(plan)) reassign(draft, place)
+    for (const place of memberLocationsOf(plan)) reassign(draft, place)
   }
   return { progress, edit, end: 'cancelled' }
 }
 
-function placesOf({ group, machines }: AddGroupPlan): MemberLocation[] {
+function memberLocationsOf({ group, machines }: AddGroupPlan): MemberLocation[] {
   return machines.map((machine, index) => ({ machine, group, name: machines.length > 1 ? `n${index}` : '' }))
 }

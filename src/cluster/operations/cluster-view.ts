@@ -16,7 +16,7 @@ export interface LiveServers {
 /** The cluster as operations on machines see it. They change it only through the catalogue. */
 export interface ClusterView {
   readonly catalogue: Pick<Catalogue, 'all' | 'get' | 'group'>
-  /** The traits that a new group gets. */
+  /** The settings, such as the cluster name and log file size, that a new broker group gets. */
   readonly traits: GroupTraits
   /** Returns the keeper's current safety settings, which a new group must at least match. */
   safeguards(): Safeguards
@@ -29,7 +29,7 @@ export interface ClusterView {
 
 export interface Reports {
   readonly reports: ReadonlyMap<string, GroupReport>
-  /** An error sentence for each group that gave no report. */
+  /** An error text for each broker group that did not send its report. */
   readonly failures: readonly string[]
 }
 

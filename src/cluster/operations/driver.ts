@@ -13,10 +13,10 @@ import {
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import { type OperationType, type Proposal, planFieldsOf, type Step } from './operation-type.ts'
 
-/** Number of ended operations that stay in the catalogue. The newest one prevents reuse of its number. */
+/** Number of ended operations that stay in the catalogue. Keeping the newest one prevents reuse of its id. */
 const ENDED_MAX = 20
 
-const HERE = { reach: 'here' } as const
+const WAIT_FOR_THIS_GROUP = { reach: 'here' } as const
 
 interface OperationDriverParts {
   readonly host: Pick<Host, 'clock' | 'log'>
@@ -50,7 +50,7 @@ export class OperationDriver {
   /** @throws MqError refused after a conflict with another operation, also in a dry run; the errors of `propose` */
   async start(type: string, options: JsonFields, isDryRun: boolean): Promise<PlannedOperation> {
     const { catalogue, host } = this.#parts
-    // Only operations that have already ended are harmless. One that ends during planning may invalidate the plan.
+    // Ignore only operations that ended before planning. One that ends during planning may invalidate the plan.
     const ended = new Set(this.#all().flatMap(([id, operation]) => (hasEnded(operation) ? id : [])))
     const proposal = await this.#typeOf(type).propose(options)
     const { changes, needs = [], notes = [], plan, steps, title } = proposal
@@ -75,7 +75,7 @@ export class OperationDriver {
       proposal.edit?.(draft)
       for (const old of [...ended].slice(0, 1 - ENDED_MAX)) draft.delete(OPERATIONS, old)
       return next
-    }, HERE)
+    }, WAIT_FOR_THIS_GROUP)
     host.log.info({ id, title }, 'an operation has started')
     return { id, title, steps, notes }
   }
@@ -93,7 +93,7 @@ export class OperationDriver {
         throw new MqError('refused', `operation ${id} (${operation.title}) is done already`)
       if (!hasEnded(operation))
         this.#write(draft, String(id), { ...operation, state: isForced ? 'cancelled' : 'cancelling' })
-    }, HERE)
+    }, WAIT_FOR_THIS_GROUP)
   }
 
   /** Takes a step of each operation whose previous step has returned. Never rejects. */
@@ -139,7 +139,7 @@ export class OperationDriver {
         plan: plan ? JSON.stringify(plan) : present.plan,
       })
       return true
-    }, HERE)
+    }, WAIT_FOR_THIS_GROUP)
     if (isCurrent && end) host.log.info({ id, title: before.title }, `an operation is ${end}`)
   }
 
@@ -153,7 +153,7 @@ export class OperationDriver {
   #all(): [string, Operation][] {
     const { catalogue } = this.#parts
     const all = [...catalogue.all(OPERATIONS)]
-    // `get` caches the parsed value, so that an idle tick parses nothing.
+    // Read through `get`, which caches the parsed operation, so that an idle tick parses nothing.
     for (const [id] of all) catalogue.get(OPERATIONS, id)
     return all.sort(([one], [other]) => Number(one) - Number(other))
   }

@@ -8,7 +8,7 @@ import type { ClusterView, LiveServers } from './cluster-view.ts'
 
 /** Time for the machines to find a new keeper leader. Until then, a plan must not treat them as dead. */
 const SETTLE_MS = 5000
-const LOOK_AGAIN_MS = 200
+const LIVENESS_POLL_MS = 200
 
 /** Returns the cluster as the catalogue keeper's leader sees it. */
 export function keeperViewOf(own: CatalogueParticipant): ClusterView {
@@ -24,16 +24,16 @@ export function keeperViewOf(own: CatalogueParticipant): ClusterView {
     reportOf: (group) => own.groups.call(group, GROUP_REPORT, undefined, REQUEST_TIMEOUT_MS),
     async live() {
       for (;;) {
-        const live = await liveOf(own)
+        const live = await liveServersOf(own)
         const isSettled = scope.isClosed || host.clock.monoMs() >= settledMs
         if (isSettled || known.every(([name]) => live.machines.has(name))) return live
-        await scope.sleep(LOOK_AGAIN_MS)
+        await scope.sleep(LIVENESS_POLL_MS)
       }
     },
   }
 }
 
-async function liveOf(own: CatalogueParticipant): Promise<LiveServers> {
+async function liveServersOf(own: CatalogueParticipant): Promise<LiveServers> {
   const { groups, watchers } = await own.overview()
   const machines = liveNames(watchers).flatMap((name) => /^machine:(.*)/.exec(name)?.[1] ?? [])
   return { groups: new Set(liveNames(groups)), machines: new Set(machines) }

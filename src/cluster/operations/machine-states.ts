@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import { MACHINE_RUNS, MACHINES } from '../../protocol/catalogue/machines.ts'
+import { MACHINE_RUNNING_TEXT, MACHINES } from '../../protocol/catalogue/machines.ts'
 import { machineLock } from '../../protocol/catalogue/operations.ts'
 import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
 import { editMachine } from './assignments.ts'
@@ -53,7 +53,7 @@ export function forgetMachine(view: ClusterView): OperationType {
       const machine = view.catalogue.get(MACHINES, name)
       if (!machine) throw unknownMachine(view, name)
       if (live.machines.has(name))
-        throw new MqError('refused', `machine ${name} ${MACHINE_RUNS}. Stop it first`)
+        throw new MqError('refused', `machine ${name} ${MACHINE_RUNNING_TEXT}. Stop it first`)
       return {
         title: `forget machine ${name}`,
         plan: {},
@@ -61,7 +61,7 @@ export function forgetMachine(view: ClusterView): OperationType {
         changes: [machineLock(name)],
         edit(draft) {
           draft.delete(MACHINES, name)
-          // Remove the machine's NameServer as a watcher, or user changes would wait for it and fail.
+          // Remove the machine's NameServer from the catalogue's watchers, or user changes would wait for it and fail.
           for (const [watcher, { address }] of view.catalogue.all(WATCHERS))
             if (address === machine.namesrvAddr) draft.delete(WATCHERS, watcher)
         },

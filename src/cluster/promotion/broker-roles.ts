@@ -19,7 +19,7 @@ export class BrokerRoles implements RoleChanges {
   readonly #requests: GroupRequests
   readonly #promotion: Promotion
   readonly #change: LongChange<ChangeProgress>
-  /** Slave that this master hands over to. */
+  /** Address of the slave to which this master is handing over its role. */
   #handedTo: string | undefined
 
   constructor(parts: RoleParts) {

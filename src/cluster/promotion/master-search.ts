@@ -82,7 +82,7 @@ export class MasterSearch {
     if (!competitor && note.wasSlave)
       await Promise.all(
         found.slaves.map(async ({ address, status }) => {
-          // This slave already began to follow this broker while the broker was held for repair.
+          // Skip a slave that already follows this broker, as it does if the broker first waited for a log repair.
           if (status?.masterAddress === own.ownAddress) return
           if ((await leaveMaster(requests, address, how)) === 'master') competitor = { address, has: 'name' }
         }),
@@ -129,7 +129,7 @@ export class MasterSearch {
     if (compared.length >= note.replicaCount - 1) return undefined
     if (!note.wasSlave && !this.#hasCrashed) return compared.length > 0 ? undefined : 'one'
     const hasCurrentSlave = compared.some(({ hasCaughtUp, self }) => hasCaughtUp && !self.isDiverged)
-    // A kill of the master alone loses nothing, and must not stop a group that has enough slaves for its sends.
+    // If only the master's process was killed, nothing is lost, so a group with enough slaves need not wait for all.
     return this.wasKilled && hasCurrentSlave ? undefined : 'all'
   }
 

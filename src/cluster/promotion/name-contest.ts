@@ -17,7 +17,7 @@ interface NameContestParts {
   readonly epochs: () => readonly string[]
   /** Called when this broker must accept no more messages. */
   readonly standBy: (master: Competitor) => void
-  /** Called when the other broker is gone, so that this one gets its name back. */
+  /** Called when the competing master is gone, so that this broker can register under its brokerName again. */
   readonly regain: (former: string) => void
 }
 
@@ -32,7 +32,7 @@ export class NameContest {
     this.#parts = parts
   }
 
-  /** Called when all NameServers that respond have another master. */
+  /** Called when all NameServers that respond list another master under this brokerName. */
   async onNameLost(holder: string): Promise<void> {
     const { clock, epochs, former, requests, standBy } = this.#parts
     const status = await requests.statusAt(holder)
@@ -49,12 +49,12 @@ export class NameContest {
     if (isSuccessor) await this.#yieldTo(address)
   }
 
-  /** Ends the wait for a former master. If it is still a master, it runs RocketMQ or was started by mistake. */
+  /** Ends the wait for a former master to step down. If it has not, it runs RocketMQ or was started by mistake. */
   async #settle(former: string): Promise<void> {
     if (!(await this.#yieldTo(former))) this.#parts.regain(former)
   }
 
-  /** Stands by if a master runs at the address. @returns whether one does */
+  /** Puts this broker into standby if a master runs at the address. @returns whether one does */
   async #yieldTo(address: string): Promise<boolean> {
     const { requests, standBy } = this.#parts
     const isMaster = (await requests.roleAt(address)) === 'master'

@@ -88,7 +88,7 @@ export class Promotion {
     const master = await this.#runningMaster(former)
     // Without the master's address, only the replication stream shows whether it runs.
     const isRunning = master !== undefined || (former === undefined && replication.isMasterUp)
-    if (!isRunning) return this.#replace(replication, former, isForced)
+    if (!isRunning) return this.#replaceFailedMaster(replication, former, isForced)
     const status = master === undefined ? undefined : await this.#requests.statusAt(master)
     if (master === undefined || !status)
       throw new MqError(
@@ -119,7 +119,7 @@ export class Promotion {
   }
 
   /** Replaces a master that does not run. */
-  async #replace(
+  async #replaceFailedMaster(
     replication: SlaveReplication,
     former: string | undefined,
     isForced: boolean,
@@ -192,14 +192,14 @@ export class Promotion {
     const all = new Set([...expected, ...this.#registeredAtStart])
     if (master !== undefined) all.delete(master)
     const found = await Promise.all(
-      [...all].map(async (address) => ({ address, end: await this.#endAt(address) })),
+      [...all].map(async (address) => ({ address, end: await this.#logEndAt(address) })),
     )
     // Ignore a slave that was stopped cleanly, and is therefore no longer registered.
     const slaves = found.filter(({ address, end }) => end !== undefined || expected.has(address))
-    this.#checkEnds(slaves, isForced)
+    this.#checkLogEnds(slaves, isForced)
     const { haSecret } = this.#parts.config.values
     const how = { master: master ?? '', secret: haSecret, successor: this.#self }
-    const answers = await Promise.all(slaves.map(({ address }) => this.#leave(address, how)))
+    const answers = await Promise.all(slaves.map(({ address }) => this.#detachFromMaster(address, how)))
     const other = slaves[answers.indexOf('master')]
     if (other !== undefined)
       throw new MqError('refused', `the slave ${other.address} is becoming the master at the same time`)
@@ -207,25 +207,28 @@ export class Promotion {
       const answer = answers[index]
       return { address, end: typeof answer === 'number' && end !== 0 ? answer : end }
     })
-    this.#checkEnds(later, isForced)
+    this.#checkLogEnds(later, isForced)
     return later.flatMap(({ address, end }) => (end === undefined ? [] : { address, logEnd: end }))
   }
 
-  /** Like `comparableLogEnd`, but waits briefly for a restarting broker. */
-  async #endAt(address: string): Promise<number | undefined> {
+  /** Requests another slave's log end for comparison with this one. Waits briefly for a restarting broker. */
+  async #logEndAt(address: string): Promise<number | undefined> {
     if ((await this.#roleSoonAt(address)) === 'none') return undefined
     return comparableLogEnd(this.#requests, address, this.#parts.replication.status())
   }
 
-  /** Like `leaveMaster`, but retries for a broker that is just starting, perhaps as the master. */
-  async #leave(address: string, how: Parameters<typeof leaveMaster>[2]): ReturnType<typeof leaveMaster> {
+  /** Asks a slave to disconnect from its master. Retries for a broker that is just starting, perhaps as the master. */
+  async #detachFromMaster(
+    address: string,
+    how: Parameters<typeof leaveMaster>[2],
+  ): ReturnType<typeof leaveMaster> {
     const end = await leaveMaster(this.#requests, address, how)
     if (end !== undefined || (await this.#roleSoonAt(address)) === 'none') return end
     return leaveMaster(this.#requests, address, how)
   }
 
-  /** @throws MqError refused */
-  #checkEnds(slaves: readonly SlaveEnd[], isForced: boolean): void {
+  /** Checks the other slaves' log ends. @throws MqError refused if one may have more messages than this slave */
+  #checkLogEnds(slaves: readonly SlaveEnd[], isForced: boolean): void {
     for (const { address, end } of slaves) {
       if (end === undefined) {
         if (isForced) continue
@@ -258,7 +261,7 @@ export class Promotion {
     return [...new Set(members.map(([, address]) => address))].filter((address) => address !== ownAddress)
   }
 
-  /** @throws MqError refused if this slave lacks messages, or is strict and cannot rule that out */
+  /** @throws MqError refused if this slave lacks messages or, with strictReplication, cannot rule that out */
   #checkComplete(replication: SlaveReplication): void {
     const { config, cut, store } = this.#parts
     const { refusal } = replication

@@ -50,7 +50,7 @@ interface OpenedBroker {
   readonly former: string | undefined
 }
 
-/** Why a master is held for repair. It is kept in memory, because a full disk may not have saved it. */
+/** Why a master refuses messages until its log is repaired. Kept in memory, as a full disk may not have saved it. */
 interface RepairHold {
   readonly isEndOpen: boolean
   readonly isEndUnchecked: boolean
@@ -147,7 +147,7 @@ export class RunningBroker {
     const note = new ReplicaGroupFile(host.disk, values.storePathRootDir, host.clock.nowMs())
     const storeSettings = setup.storeSettings()
     const isEmpty = isEmptyStore(host.disk, storeSettings, note)
-    const search = known || held || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
+    const search = known || held || values.brokerRole === 'SLAVE' ? undefined : this.#createMasterSearch(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
     const competitor = other && this.#revertsToSlave(other, note) ? undefined : other
     if (known && !competitor) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
@@ -229,14 +229,14 @@ export class RunningBroker {
     await this.cluster?.close()
     master?.release()
     await this.broker?.close()
-    // Wait after the close, so that slaves also get the broker's own last messages. A slave that takes over would
-    // otherwise lack them.
+    // Wait for the slaves only after closing, so that they also get the messages that the broker writes as it stops. A
+    // slave that takes over would otherwise lack them.
     const isCopied = (await master?.waitUntilCopied(handTo)) ?? true
     await master?.stop()
     return isCopied
   }
 
-  #searchFor(note: ReplicaGroupFile): MasterSearch {
+  #createMasterSearch(note: ReplicaGroupFile): MasterSearch {
     this.#search = new MasterSearch({ ...this.#parts, config: this.#parts.config.values, note })
     return this.#search
   }

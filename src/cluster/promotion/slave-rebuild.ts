@@ -82,7 +82,7 @@ export class SlaveRebuild {
       )
     const keepsSegments = endsAt === 0 && !store.segments.isEmpty
     if (keepsSegments) notes.push(cut.keptSegmentsNotice)
-    // Record the target end, because an emptied slave must not replace its master before it is complete again.
+    // Record the log end to reach, because an emptied slave must not replace its master before it is complete again.
     const completeAt = endsAt > 0 ? 0 : ((await requests.statusAt(master))?.self.logEnd ?? start + 1)
     cut.plan({ endsAt, isKept: common === undefined, isExpired, keepsSegments, completeAt })
     notes.push(

@@ -23,7 +23,7 @@ import { storeStandingOf } from './store-standing.ts'
 /** Delay before a reason for waiting is logged, because the other members need a moment to start and connect. */
 const QUIET_TICKS = ticksOf(3000)
 
-/** Wait before a lone member founds a group. Members missing from its dLegerPeers may have one, and contact it. */
+/** Wait before a lone member founds a group, so that a group missing from its dLegerPeers can contact it first. */
 const ALONE_TICKS = ticksOf(500)
 
 /**
@@ -154,7 +154,7 @@ export class RaftBootstrap {
   #foundGroup(member: MemberBroker, votersAwaited: number): void {
     const { config, guard, host } = this.#parts
     const formerTerm = this.#recovery?.formerTerm ?? member.seal?.term ?? 0
-    // Mark the store as restored, because consumers may have read further than it reaches.
+    // Mark the store as restored, because consumers may have read beyond the end of its log.
     if (formerTerm > 0)
       replaceWithoutBackupSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
     const { id, replaces } = guard.begin(this.#recovery?.givenUp)

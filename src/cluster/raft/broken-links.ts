@@ -1,6 +1,6 @@
 import type { MemberLinks } from '../../replication/raft/links/member-report.ts'
 
-/** Two members that cannot reach each other. Both run, because a third one, the witness, reaches them. */
+/** Two members that cannot reach each other, although both run: a third member, the witness, reaches both. */
 export interface BrokenLink {
   readonly ends: readonly [string, string]
   readonly witness: string
@@ -8,7 +8,7 @@ export interface BrokenLink {
   readonly leader: string
 }
 
-/** @param known the connection reports of this member and of the connected ones, by name */
+/** Finds the pairs of members that cannot reach each other. @param known each member's connection report, by name */
 export function brokenLinksIn(known: ReadonlyMap<string, MemberLinks>): BrokenLink[] {
   return [...known].flatMap(([witness, { heard, leader }]) =>
     heard.flatMap((one) =>
@@ -19,7 +19,7 @@ export function brokenLinksIn(known: ReadonlyMap<string, MemberLinks>): BrokenLi
   )
 }
 
-/** Returns the member that a broken link cuts off: the one that does not lead, or else the second. */
+/** Returns the member that a broken link cuts off: the one that is not the leader, or the second if neither leads. */
 export function cutOffEnd({ ends: [first, second], leader }: BrokenLink): string {
   return second === leader ? first : second
 }

@@ -34,13 +34,10 @@ import { storeStandingOf } from './store-standing.ts'
 /** A member that lacks messages older than this is not in sync. */
 const LAG_MS_MAX = 2000
 
-/**
- * How long a connection must be lost to count as a broken link. A member that just stopped is still in the others'
- * reports.
- */
+/** How long a connection must be lost to count as a broken link. Until then, the member may simply have stopped. */
 const LOST_MS = 2000
 
-const RECENT_MS = 600_000
+const RECENT_ELECTION_MS = 600_000
 const ELECTIONS_MAX = 100
 
 interface GroupViewParts {
@@ -61,7 +58,7 @@ export class GroupView {
   readonly #leaderExpiry = new LeaderExpiry()
   /** The highest term that this member has had. It survives a restart of the member's broker. */
   #term = 0
-  #ledTerm = 0
+  #lastLeaderTerm = 0
   #electionCount = 0
   #electionsMs: number[] = []
   /** When the connection to each unreachable member was lost, by name. */
@@ -77,7 +74,7 @@ export class GroupView {
     return this.#term
   }
 
-  /** The ages of the recent elections, for this member's report. */
+  /** How long ago each recent election took place, for this member's report. */
   get electionAgesMs(): number[] {
     return this.#recentElections.map((atMs) => Math.round(this.#parts.host.clock.monoMs() - atMs))
   }
@@ -102,13 +99,13 @@ export class GroupView {
     }
   }
 
-  /** Called after each change. @returns whether there is a new leader */
+  /** Updates the view after a member's report has changed. @returns whether there is a new leader */
   update(own: MemberReport): boolean {
     if (own.standing === 'running') this.#term = own.term
     else if (own.standing !== 'paused') this.#term = 0
     const term = own.isServing ? own.term : (this.leader?.report?.term ?? 0)
-    if (term <= this.#ledTerm) return false
-    if (this.#ledTerm > 0) {
+    if (term <= this.#lastLeaderTerm) return false
+    if (this.#lastLeaderTerm > 0) {
       this.#electionCount++
       this.#electionsMs = [...this.#recentElections, this.#parts.host.clock.monoMs()].slice(-ELECTIONS_MAX)
     } else {
@@ -116,7 +113,7 @@ export class GroupView {
       const [longest = []] = lists.sort((one, other) => other.length - one.length)
       this.#electionsMs = longest.map((ageMs) => this.#parts.host.clock.monoMs() - ageMs)
     }
-    this.#ledTerm = term
+    this.#lastLeaderTerm = term
     return true
   }
 
@@ -160,9 +157,7 @@ export class GroupView {
     return this.#leaderExpiry.endFor(this.leader?.report, this.#parts.report().committed?.index ?? 0)
   }
 
-  /**
-   * Returns how far the log may be sorted into segments. Followers also keep it for the others, as they may lead next.
-   */
+  /** Returns the offset up to which the log may be sorted into segments. Followers also wait for lagging members. */
   sortableEnd(isUrgent: boolean): number {
     const node = this.#parts.member()?.node
     if (!node) return 0
@@ -170,7 +165,7 @@ export class GroupView {
     const copying = this.#otherReports.filter(
       (report) => !report.isFull && seats.some((membership) => membership.node === report.node),
     )
-    // Count only what the others have committed: they can lose the rest, except the messages of a snapshot.
+    // Use the others' committed log ends, as they can lose the rest. Messages copied with a snapshot are safe too.
     const ends = copying.map(({ committed, isCopying, logEnd }) =>
       isCopying ? logEnd : (committed?.logEnd ?? 0),
     )
@@ -197,7 +192,7 @@ export class GroupView {
       return `${group} is new, and accepts messages when a majority has copied its first store`
     const link = this.#linkToLeader
     if (link) return `${group} has the leader ${link.leader}, but ${linkText(link)}`
-    const { reachableCount, voterCount } = this.#counts(own, own.roster)
+    const { reachableCount, voterCount } = this.#voterCounts(own, own.roster)
     if (own.standing !== 'running' || reachableCount >= majorityOf(voterCount))
       return `${group} is electing a leader. Try again`
     const counts = `${group} has no majority: ${reachableCount} of ${voterCount} voters can be reached`
@@ -214,7 +209,7 @@ export class GroupView {
     const { roster, term } = leader?.report ?? this.#bestInformedReport(own)
     const members = this.#namesOf(roster).map((name) => this.#statusOf(name, own, roster))
     const self = members.find(({ name }) => name === config.dLegerSelfId) as MemberStatus
-    const counts = this.#counts(own, roster)
+    const counts = this.#voterCounts(own, roster)
     return {
       ...NO_MASTER,
       role: own.isServing ? 'SYNC_MASTER' : 'SLAVE',
@@ -294,7 +289,7 @@ export class GroupView {
     return brokenLinksIn(known)
   }
 
-  /** Set if this member is cut off from a leader that others follow. */
+  /** The broken link, if this member is cut off from a leader that other members follow. */
   get #linkToLeader(): BrokenLink | undefined {
     const own = this.#parts.config.dLegerSelfId
     return this.#brokenLinks.find((link) => link.ends.includes(link.leader) && cutOffEnd(link) === own)
@@ -305,7 +300,7 @@ export class GroupView {
   }
 
   get #recentElections(): number[] {
-    return this.#electionsMs.filter((atMs) => this.#parts.host.clock.monoMs() - atMs < RECENT_MS)
+    return this.#electionsMs.filter((atMs) => this.#parts.host.clock.monoMs() - atMs < RECENT_ELECTION_MS)
   }
 
   /** Whether a member is a voter in a group that has a leader. */
@@ -323,7 +318,7 @@ export class GroupView {
     return isOfOtherGroup(report, this.#parts.guard.groupId)
   }
 
-  #counts(own: MemberReport, { seats }: Roster): { voterCount: number; reachableCount: number } {
+  #voterCounts(own: MemberReport, { seats }: Roster): { voterCount: number; reachableCount: number } {
     const running = [
       own,
       ...this.#connectedPeers.flatMap(({ isHeard, report }) => (isHeard && report) || []),

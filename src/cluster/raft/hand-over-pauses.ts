@@ -1,6 +1,6 @@
 import type { Timing } from '../../replication/raft/timing.ts'
 
-const FIRST_MS = 5000
+const FIRST_PAUSE_MS = 5000
 const DOUBLINGS_MAX = 6
 
 /** After this time without a leadership handover, the backoff is reset. */
@@ -12,22 +12,22 @@ const BACKOFF_RESET_MS = 600_000
  */
 export class HandOverBackoff {
   readonly #timing: Timing
-  readonly #counts = new Map<string, number>()
+  readonly #countsByReason = new Map<string, number>()
   #lastMs = Number.NEGATIVE_INFINITY
 
   constructor(timing: Timing) {
     this.#timing = timing
   }
 
-  /** Whether a handover may start now. @param reason undefined if it is too urgent for a longer pause */
+  /** Whether a handover may start now. @param reason its cause; undefined if it is too urgent for a longer backoff */
   allows(reason: string | undefined, monoMs: number): boolean {
-    const count = reason === undefined ? 1 : (this.#counts.get(reason) ?? 1)
-    return monoMs - this.#lastMs > this.#timing.ms(FIRST_MS) * 2 ** Math.min(count - 1, DOUBLINGS_MAX)
+    const count = reason === undefined ? 1 : (this.#countsByReason.get(reason) ?? 1)
+    return monoMs - this.#lastMs > this.#timing.ms(FIRST_PAUSE_MS) * 2 ** Math.min(count - 1, DOUBLINGS_MAX)
   }
 
   recordHandOver(reason: string | undefined, monoMs: number): void {
-    if (monoMs - this.#lastMs > this.#timing.ms(BACKOFF_RESET_MS)) this.#counts.clear()
-    if (reason !== undefined) this.#counts.set(reason, (this.#counts.get(reason) ?? 0) + 1)
+    if (monoMs - this.#lastMs > this.#timing.ms(BACKOFF_RESET_MS)) this.#countsByReason.clear()
+    if (reason !== undefined) this.#countsByReason.set(reason, (this.#countsByReason.get(reason) ?? 0) + 1)
     this.#lastMs = monoMs
   }
 }

@@ -44,7 +44,7 @@ export class LeadershipHandOver {
   readonly #parts: HandOverParts
   /** The running handover. Resolves when the leader's Raft node has ended. */
   #running: Promise<void> | undefined
-  #requested: Peer | undefined
+  #requestedSuccessor: Peer | undefined
   #renouncedUntilMs = Number.NEGATIVE_INFINITY
   readonly #backoff: HandOverBackoff
 
@@ -57,9 +57,7 @@ export class LeadershipHandOver {
     return this.#running !== undefined
   }
 
-  /**
-   * The preferred leaders that this member uses and reports. A leader hands over only to a member that prefers itself.
-   */
+  /** The preferred leaders in this member's settings. A leader hands over only to a member that lists itself. */
   get preferred(): string[] {
     const { config, host } = this.#parts
     const hasRenounced = host.clock.monoMs() < this.#renouncedUntilMs
@@ -83,7 +81,7 @@ export class LeadershipHandOver {
       )
   }
 
-  /** @throws MqError refused if this member would return as the leader after a hand-over */
+  /** Checks a member's removal. @throws MqError refused if this member would lead again after a handover */
   checkRemoval(name: string): void {
     const { config } = this.#parts
     if (name === config.dLegerSelfId && preferredLeadersOf(config).includes(name))
@@ -102,21 +100,21 @@ export class LeadershipHandOver {
     if (name === dLegerSelfId) return
     if (!node.roster.seats.some((member) => member.name === name))
       throw new MqError('refused', `the group has no member ${name}`)
-    if (this.#rankOf(dLegerSelfId) < this.#rankOf(name))
+    if (this.#preferenceRankOf(dLegerSelfId) < this.#preferenceRankOf(name))
       throw new MqError(
         'refused',
         `${dLegerSelfId} would take over again, because of preferredLeaderId. Run instead: ternmq broker set preferredLeaderId ${name} --broker ${this.#parts.config.brokerName}`,
       )
-    this.#requested = this.#successorsOf(node).find((peer) => peer.name === name)
-    if (this.#requested) return
+    this.#requestedSuccessor = this.#successorsOf(node).find((peer) => peer.name === name)
+    if (this.#requestedSuccessor) return
     const reason = this.#parts.peers.get(name)?.report?.problem || 'it is down, behind or stopping'
     throw new MqError('busy', `${name} cannot take over now: ${reason}. See ternmq broker replication`)
   }
 
   /** Hands over the leadership if another member should lead. Called while this member serves. */
   tick(member: MemberBroker, node: RaftNode): void {
-    const requested = this.#requested
-    this.#requested = undefined
+    const requested = this.#requestedSuccessor
+    this.#requestedSuccessor = undefined
     if (this.#running) return
     const { handicap } = member.fitness
     if (requested) this.#begin(member, requested, 'an operator has requested it')
@@ -164,7 +162,9 @@ export class LeadershipHandOver {
   /** Returns the members that are healthy, or at least healthier than this one, best first. */
   #successorsOf({ leadership, report }: RaftNode): Peer[] {
     return (leadership?.successorsBelow(report.weight) ?? []).sort(
-      (one, other) => weightOf(one) - weightOf(other) || this.#rankOf(one.name) - this.#rankOf(other.name),
+      (one, other) =>
+        weightOf(one) - weightOf(other) ||
+        this.#preferenceRankOf(one.name) - this.#preferenceRankOf(other.name),
     )
   }
 
@@ -178,14 +178,16 @@ export class LeadershipHandOver {
     if (report?.needsSpace || report?.isFull) return false
     const { config } = this.#parts
     const lists = [this.preferred, report?.preferred ?? []]
-    return lists.every((list) => this.#rankOf(name, list) < this.#rankOf(config.dLegerSelfId, list))
+    return lists.every(
+      (list) => this.#preferenceRankOf(name, list) < this.#preferenceRankOf(config.dLegerSelfId, list),
+    )
   }
 
-  #rankOf(name: string, preferred: readonly string[] = this.preferred): number {
+  #preferenceRankOf(name: string, preferred: readonly string[] = this.preferred): number {
     return preferred.includes(name) ? preferred.indexOf(name) : preferred.length
   }
 
-  /** @param pause the reason, as the key for `HandOverBackoff` */
+  /** Begins a leadership handover. @param pause the key under which `HandOverBackoff` counts it */
   #begin(member: MemberBroker, successor: Peer, reason: string, pause?: string): void {
     const { began, host } = this.#parts
     host.log.info({ successor: successor.name, reason }, 'handing over the leadership')
@@ -204,7 +206,7 @@ export class LeadershipHandOver {
     await this.#wait(() => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
     node?.transfer(successor)
     await this.#wait(hasEnded, ELECTION_MS_MAX)
-    // End the node even if the transfer failed, because its broker now refuses all long polls.
+    // End the Raft node even if the transfer failed, because its broker now refuses all long polls.
     node?.end({ kind: 'outdated' })
   }
 }

@@ -7,17 +7,17 @@ type Report = Pick<MemberReport, 'committed' | 'expiredEnd' | 'logStart'>
  * retention, so a value counts only when the follower has applied what the leader had committed then.
  */
 export class LeaderExpiry {
-  #end = 0
-  #awaited: Report | undefined
+  #expiredEnd = 0
+  #pendingReport: Report | undefined
 
-  /** @param applied the last entry that this member has applied */
+  /** Returns the log offset up to which this follower may expire messages. @param applied its last applied entry */
   endFor(leader: Report | undefined, applied: number): number {
     if (leader?.expiredEnd === undefined) return leader?.logStart ?? 0
-    const reached = [leader, this.#awaited].find(
+    const reached = [leader, this.#pendingReport].find(
       (report) => report?.committed && report.committed.index <= applied,
     )
-    this.#end = reached?.expiredEnd ?? this.#end
-    if (reached || !this.#awaited) this.#awaited = leader
-    return Math.min(this.#end, leader.expiredEnd)
+    this.#expiredEnd = reached?.expiredEnd ?? this.#expiredEnd
+    if (reached || !this.#pendingReport) this.#pendingReport = leader
+    return Math.min(this.#expiredEnd, leader.expiredEnd)
   }
 }

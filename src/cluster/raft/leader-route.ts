@@ -21,7 +21,7 @@ interface Remote extends RemoteLeader {
 /** Routes the clients of a member to the present leader, and records each leader change. */
 export class LeaderRoute {
   readonly #parts: LeaderRouteParts
-  /** One object per leader and term, because the ports compare leaders by identity. */
+  /** The current remote leader. It is one object per leader and term, because the ports compare leaders by identity. */
   #remote: Remote | undefined
 
   constructor(parts: LeaderRouteParts) {
@@ -43,7 +43,7 @@ export class LeaderRoute {
     ports.route(own.isServing ? 'self' : this.#remote)
   }
 
-  /** @param peer undefined if this member is the leader */
+  /** Records a leader change. @param peer the new leader; undefined if it is this member */
   #recordLeaderChange(own: MemberReport, peer: Peer | undefined): void {
     const { config, host, leaders } = this.#parts
     const { address, term } = peer?.report ?? own
@@ -54,7 +54,7 @@ export class LeaderRoute {
   #updatedRemote(peer: Peer, term: number): Remote {
     const known = this.#remote
     const remote = known?.peer === peer && known.term === term ? known : this.#remoteOf(peer, term)
-    // Keep the earliest estimate, because a report can arrive late.
+    // Keep the earliest estimate of when the leader began to serve, because a report can arrive late.
     remote.sinceMs = Math.min(remote.sinceMs, this.#parts.host.clock.monoMs() - (peer.report?.servedMs ?? 0))
     return remote
   }

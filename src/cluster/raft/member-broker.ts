@@ -84,7 +84,7 @@ export class MemberBroker {
   node: RaftNode | undefined
   /** Why the store cannot be used. */
   damage: string | undefined
-  /** The votes and log position that the store had promised before it lost its Raft log. */
+  /** The term, vote and last log position that the store had recorded before it lost its Raft log. */
   seal: Seal | undefined
   /** What remains of the Raft log, if the store has messages or damage but no running Raft node. */
   loss: RaftFolderContent | undefined
@@ -94,14 +94,14 @@ export class MemberBroker {
   readonly #tables: MemberTables
   readonly #copyLimit: CopyLimit
   readonly #repairer: LogRepairer
-  readonly #derived: DerivedFiles
+  readonly #derivedFiles: DerivedFiles
   /** The group whose log this store has. Empty if that is unknown. */
   #groupId = ''
   #isAbandoned = false
-  /** Whether this member may have lost entries and has seen no leader since, so that all may have lost them. */
+  /** Whether this member may have lost Raft entries and has seen no leader since, so all members may have lost them. */
   #isInDoubt = false
 
-  /** @throws MqError; the disk's error */
+  /** Opens and recovers the member's store. @throws MqError; the disk's error */
   static async open(parts: MemberParts, recovery: StepRunner): Promise<MemberBroker> {
     const { config, folder, host, setup, turn } = parts
     const { values } = config
@@ -154,7 +154,7 @@ export class MemberBroker {
     )
     broker.replication = parts.replication
     store.scrubber.add(fileScrub(host, store.settings.rootDir, setup.files))
-    store.copyRule = this.#copyRule(parts)
+    store.copyRule = this.#replicationPolicy(parts)
     this.#copyLimit = new CopyLimit(host.clock, () =>
       isQuorumWithoutSelf(parts.peers.values()) ? config.values.raftCopyBytesPerSecond : 0,
     )
@@ -166,11 +166,11 @@ export class MemberBroker {
       isDiverged: () => this.divergence !== undefined,
       isInGroup: () => this.#groupId !== '',
     })
-    this.#derived = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
+    this.#derivedFiles = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
     this.#follower = store.followLog()
     this.fitness.add(parts.handicap)
     this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
-    // Only a follower is unfit while it loads: a leader that handed over would interrupt its topics again.
+    // Only a follower counts as unfit while its queues load: a leader's handover would interrupt clients a second time.
     this.fitness.add(() => (broker.role.isSlave && !broker.queues.isLoaded ? LOADING : undefined))
     this.#tables = new MemberTables(broker, users, config)
     const { clearance, direct, membership, signer } = parts
@@ -179,7 +179,7 @@ export class MemberBroker {
     this.membership = new CatalogueMembership(broker, this.cluster, parts)
   }
 
-  #copyRule(parts: MemberParts): ReplicationPolicy {
+  #replicationPolicy(parts: MemberParts): ReplicationPolicy {
     const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
     return {
       get copiesNeeded() {
@@ -223,20 +223,20 @@ export class MemberBroker {
     const roster = { seats, votersAwaited, removed: [] }
     const tables = encodeChanges(encodeTablesSync(this.#tables.contents()))
     const snapshot = { index: 1, term, logEnd: this.broker.store.confirmedEnd, roster, tables }
-    this.#create({ groupId, node }, snapshot)
+    this.#createRaftLog({ groupId, node }, snapshot)
   }
 
   /** Lets an empty store join a group. */
   join({ features, groupId }: Pick<MemberReport, 'features' | 'groupId'>): void {
     this.broker.store.features.adopt(features)
-    this.#create({ groupId, node: this.#randomNodeId() }, NO_SNAPSHOT)
+    this.#createRaftLog({ groupId, node: this.#randomNodeId() }, NO_SNAPSHOT)
   }
 
-  /** @param leader undefined unless another member serves */
+  /** Does the member's periodic work. @param leader the serving leader, if that is another member */
   tick(leader: Peer | undefined): void {
     if (leader) this.#isInDoubt = false
     this.node?.tick()
-    if (this.node) this.#derived.tick(leader)
+    if (this.node) this.#derivedFiles.tick(leader)
   }
 
   /**
@@ -245,15 +245,15 @@ export class MemberBroker {
    */
   handleFrame(peer: Peer, kind: number, content: Buffer): void {
     if (kind === FrameKind.CALL) this.calls.handleMessage(peer.name, content)
-    else if (kind === FrameKind.FILE) this.#derived.handleResponse(content)
+    else if (kind === FrameKind.FILE) this.#derivedFiles.handleResponse(content)
     else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
-    else if (!this.broker.role.isSlave) this.#derived.respond(peer, content)
+    else if (!this.broker.role.isSlave) this.#derivedFiles.respond(peer, content)
     this.broker.confirmations.check()
   }
 
   /** Makes the broker the leader. Called when the Raft node begins to serve. */
   lead(): void {
-    this.#derived.stop()
+    this.#derivedFiles.stop()
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
     broker.lifecycle.lead(this.#isInDoubt)
@@ -266,7 +266,7 @@ export class MemberBroker {
     this.membership.scope.close()
     this.calls.stop()
     this.#repairer.stop()
-    this.#derived.stop()
+    this.#derivedFiles.stop()
     this.#tables.stop()
     this.#follower.abandon()
     this.#parts.ports.abort()
@@ -339,7 +339,7 @@ export class MemberBroker {
     this.#startNode(log)
   }
 
-  #create({ groupId, node }: { groupId: string; node: number }, snapshot: Snapshot): void {
+  #createRaftLog({ groupId, node }: { groupId: string; node: number }, snapshot: Snapshot): void {
     const { config, folder } = this.#parts
     const { index, term } = snapshot
     const state = {

@@ -7,7 +7,7 @@ import {
 import { majorityOf } from '../../protocol/model/majority.ts'
 import type { ReportedClock } from '../../replication/raft/links/reported-clock.ts'
 
-/** A clock reading with a larger error does not replace a better one, because its report was delayed. */
+/** A peer's clock reading with a larger uncertainty is from a delayed report, and does not replace a better one. */
 const ERROR_MS_MAX = 250
 
 interface Readings {
@@ -44,8 +44,8 @@ export class MemberClocks {
   }
 
   /**
-   * @param reported undefined if the connection is lost
-   * @returns whether the member has not yet got an echo of its clock
+   * Records a member's clock report. @param reported undefined if the connection is lost
+   * @returns whether the member still needs a report that echoes its clock
    */
   recordReport(name: string, reported: ReportedClock | undefined): boolean {
     if (!reported) {
@@ -58,7 +58,7 @@ export class MemberClocks {
     const toMs = this.#clock.monoMs()
     this.#monoOffsetsMs.set(name, monoMs - toMs)
     const fromMs = echoes.find((echo) => echo.name === this.#name)?.monoMs
-    // An echo from the future was meant for this member's previous process.
+    // Ignore an echoed timestamp from the future: it was sent by this member's previous process.
     if (fromMs === undefined || fromMs > toMs) return isFirst
     const machine = clockReadingOf(machineMs, { fromMs, toMs })
     const known = this.#readings.get(name)?.machine
@@ -90,7 +90,7 @@ export class MemberClocks {
    */
   guessTime(memberCount: number): void {
     if (this.#clock.isSettled) return
-    const machines = this.#machines
+    const machines = this.#machineClocks
     this.#clock.follow(
       [...this.#readings.values()].find(({ isSettled }) => isSettled)?.group ??
         machines.find((each) => this.#isConfirmed(each, memberCount)) ??
@@ -105,7 +105,7 @@ export class MemberClocks {
   wrongByMs(memberCount: number): number {
     const own = this.#ownReading
     if (this.#isConfirmed(own, memberCount)) return 0
-    const confirmed = this.#machines.find((each) => this.#isConfirmed(each, memberCount))
+    const confirmed = this.#machineClocks.find((each) => this.#isConfirmed(each, memberCount))
     if (!confirmed) return this.#clock.aheadMs
     return agree(own, confirmed) ? 0 : Math.round(own.offsetMs - confirmed.offsetMs)
   }
@@ -114,12 +114,12 @@ export class MemberClocks {
     return { offsetMs: this.#clock.machine.nowMs() - this.#clock.monoMs(), errorMs: 0 }
   }
 
-  get #machines(): ClockReading[] {
+  get #machineClocks(): ClockReading[] {
     return [this.#ownReading, ...[...this.#readings.values()].map(({ machine }) => machine)]
   }
 
   #isConfirmed(reading: ClockReading, memberCount: number): boolean {
-    const machines = this.#machines
+    const machines = this.#machineClocks
     const majority = majorityOf(Math.max(memberCount, machines.length))
     return machines.filter((each) => agree(each, reading)).length >= majority
   }

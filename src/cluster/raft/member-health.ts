@@ -11,14 +11,14 @@ import { MemberClocks } from './member-clocks.ts'
 import { SlowDiskDetector } from './slow-disk.ts'
 
 /**
- * How long a leader tolerates a wrong clock. If all clocks are set at once, it sees its own jump before the others'.
+ * How long a leader tolerates a wrong clock: if all clocks are set at once, it sees its own jump before the others'.
  */
 const STEP_TICKS = ticksOf(1000)
 
 /** Longest wait for clients to leave a former leader. They read their routes every 30 s. */
 const CLIENT_LEAVE_MS_MAX = 35_000
 
-/** Idle time to wait, because a client that closed its connection after a timeout can return with its old route. */
+/** How long a former leader must be without clients, as one that timed out can come back with its old route. */
 const RETURN_MS = 5000
 
 const SLOW_DISK: Handicap = {
@@ -93,7 +93,7 @@ export class MemberHealth {
     return waitUntil(host.clock, () => isUnused() || isNeeded() || isStopping(), CLIENT_LEAVE_MS_MAX)
   }
 
-  /** The number of members, without those of earlier releases, which report no clock. */
+  /** The number of members that report a clock. Those of earlier releases do not. */
   get #clockCount(): number {
     const { peers, roster } = this.#parts
     const seats = roster()?.seats

@@ -35,7 +35,7 @@ export function meshOf(
   })
 }
 
-/** @throws MqError portTaken, badSetting */
+/** Opens the port for the other Raft members. @throws MqError portTaken, badSetting */
 export function listenForMembers(mesh: Mesh, { config: { values }, setup }: ProcessParts): Promise<void> {
   const at = { host: values.bindAddress, port: endpointOf(ownAddressOf(values)).port }
   return setup.listenFor({ what: 'the Raft group', setting: 'dLegerPeers' }, at, () => mesh.listen(at))

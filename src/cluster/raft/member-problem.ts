@@ -4,7 +4,7 @@ import { isRoutine } from '../../replication/raft/leader-fitness.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { MemberBroker } from './member-broker.ts'
 
-export const REMOVED =
+export const REMOVED_STORE_TEXT =
   'its store was removed from the group. Stop it, or start it with an empty folder to let it join again'
 
 /**
@@ -27,7 +27,7 @@ export function memberProblem(member: MemberBroker | undefined, isRemoved: boole
     return `its log has diverged from that of its group at offset ${member.divergence.logOffset}, so the group may lack messages that were acknowledged. To keep them in a file and let it copy the group again, run: ternmq broker rebuild ${endpointText(member.broker.settings.advertised)}`
   if (member.damage !== undefined)
     return `its store is damaged: ${member.damage}. Start the other members: it votes again when they have all that it may have lost. ${MAJORITY_LOST_ADVICE}`
-  if (isRemoved) return REMOVED
+  if (isRemoved) return REMOVED_STORE_TEXT
   const disagreement = member.node?.disagreement
   if (disagreement !== undefined) return disagreement
   if (member.node?.isInDoubt)

@@ -5,7 +5,7 @@ import type { Cluster } from '../cluster.ts'
 
 /** Time for the next leader to register, and the longest time that a former leader keeps its entry without one. */
 const SUCCESSOR_MS = 500
-const KEPT_MS_MAX = 4000
+const LEADER_ENTRY_KEPT_MS = 4000
 
 /**
  * Registers a Raft member with the NameServers in its current role. A former leader keeps its entry until the next one
@@ -46,14 +46,14 @@ export class MemberRegistration {
     this.#announce()
   }
 
-  /** Called when this member has entered a group, or its group has got or lost the name. */
+  /** Called when this member has entered a Raft group, or its group has gained or lost the brokerName. */
   groupChanged(): void {
     if (this.#currentCluster && this.#isAnnounced && !this.#isLeaving) this.#announce()
   }
 
   /** Called when the broker is about to be closed. */
   onBrokerClosing(wasLeader: boolean): void {
-    if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + this.#timing.ms(KEPT_MS_MAX)
+    if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + this.#timing.ms(LEADER_ENTRY_KEPT_MS)
     this.#currentCluster?.registration.pause()
     if (this.#currentCluster && this.#isAnnounced) this.#formerClusters.push(this.#currentCluster)
     else if (this.#currentCluster) void this.#close([this.#currentCluster])

@@ -21,7 +21,7 @@ export class MemberRestart {
   }
 
   /**
-   * @param prepare called while the store is closed
+   * Closes the old broker and opens a new one. @param prepare called while the store is closed
    * @param rest the old broker's store stays open, but idle, until this resolves
    */
   begin(old: MemberBroker, prepare: () => void, pauseMs: number, rest?: Promise<void>): void {

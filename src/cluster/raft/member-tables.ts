@@ -16,7 +16,7 @@ export class MemberTables implements RaftTables {
   readonly #tables: RaftTables
   readonly #users: UserReplication | undefined
   readonly #config: ClusterConfig
-  #stop: (() => void) | undefined
+  #unsubscribe: (() => void) | undefined
 
   constructor(broker: Broker, users: UserReplication | undefined, config: ClusterConfig) {
     this.#broker = broker
@@ -31,19 +31,19 @@ export class MemberTables implements RaftTables {
 
   follow(...[onLines, onTable]: Parameters<RaftTables['follow']>): () => void {
     const users = this.#users
-    this.#stop = this.#tables.follow(onLines, onTable)
+    this.#unsubscribe = this.#tables.follow(onLines, onTable)
     this.#config.onStored = () => onTable(SETTINGS_TABLE, this.#settings)
     if (users) {
       Object.assign(users, { isCopy: false, isAtOnce: true })
       // Replicate the users now, because authentication or its secret may be new in this group.
-      users.changed()
+      users.scheduleReplication()
     }
     return () => this.stop()
   }
 
   /** Stops replicating table changes. */
   stop(): void {
-    this.#stop?.()
+    this.#unsubscribe?.()
     this.#config.onStored = () => undefined
   }
 

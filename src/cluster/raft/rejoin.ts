@@ -28,7 +28,7 @@ export function rejoinedState(
   const running = reports
     .flatMap((each) => (each?.standing === 'running' ? each : []))
     .filter(({ groupId }) => groupId === (found.seal?.groupId ?? groupId))
-  // Without the Raft folder, nothing proves that the seal (the recorded promises) is recent.
+  // Trust the seal file (term, vote, log end) only if the Raft folder exists. Otherwise it may be outdated.
   const seal = found.kind === 'damaged' ? found.seal : undefined
   const term = highestOf(running.map((each) => each.term))
   const leader = running.find((each) => each.isServing && each.term === term)
@@ -42,13 +42,13 @@ export function rejoinedState(
   )
   // This member's past votes are unknown, so it joins as a new node.
   if (!seal || !hasSeat) return leader && { ...state, node: Math.max(random.u32(), 1), term: 0, vote: 0 }
-  // Wait: a leader of an earlier term may have been replaced with this member's help.
+  // Wait, because this member's lost vote may have helped to replace the leader of an earlier term.
   if (term < seal.last.term && !reachesAll) return undefined
-  // Record a vote for itself, so that it cannot vote twice in a term whose first vote the seal may lack.
+  // Record a vote for this member itself, so that it cannot vote twice if its real vote in this term was not saved.
   return { ...state, node: seal.node, term: Math.max(term, seal.term), vote: seal.node }
 }
 
-/** Returns the voter with the most recent log, unless that ends before the lost log. */
+/** Returns the voter with the most recent log, unless that log ends before the one that this member has lost. */
 function bestVoter(running: readonly MemberReport[], seal: Seal): MemberReport | undefined {
   const voters = running.filter(({ node, roster }) => votersOf(roster).includes(node))
   const best = voters.map(({ last }) => last).reduce(laterOf, seal.last)

@@ -29,7 +29,7 @@ import { LeaderRoute } from './leader-route.ts'
 import { MemberBroker, type MemberParts } from './member-broker.ts'
 import { MemberHealth } from './member-health.ts'
 import { listenForMembers, meshOf } from './member-mesh.ts'
-import { memberProblem, REMOVED } from './member-problem.ts'
+import { memberProblem, REMOVED_STORE_TEXT } from './member-problem.ts'
 import { planRebuild } from './member-rebuild.ts'
 import { MemberRegistration } from './member-registration.ts'
 import { MemberRestart, RETRY_MS } from './member-restart.ts'
@@ -65,7 +65,7 @@ export class RunningMember {
   #member: MemberBroker | undefined
   #advertised: AdvertisedAddress = { host: '', port: 0, ip: '' }
   /** When this member last was the leader. */
-  #ledMs = Number.NEGATIVE_INFINITY
+  #lastLeadingMs = Number.NEGATIVE_INFINITY
   /** The store's format features. They are kept here so that they are known while the broker restarts. */
   #features = FIRST_LEVEL
   #servesSinceMs = 0
@@ -191,7 +191,7 @@ export class RunningMember {
     const member = this.#member
     const node = member?.node?.report ?? NO_NODE
     const store = member?.broker.store
-    const standing = standingOf(member)
+    const standing = memberStateOf(member)
     const isRemoved = standing === 'running' && this.#view.isRemoved(node)
     return {
       standing,
@@ -225,8 +225,8 @@ export class RunningMember {
 
   async #linger(): Promise<void> {
     const { config, host, ports } = this.#parts
-    // A member is in some clients' routes until it is removed, so count from then too.
-    const listedMs = Math.max(this.#ledMs, this.#removedMs ?? Number.NEGATIVE_INFINITY)
+    // Count the linger time from the removal too, because the member is in some clients' routes until then.
+    const listedMs = Math.max(this.#lastLeadingMs, this.#removedMs ?? Number.NEGATIVE_INFINITY)
     const leftMs = listedMs + config.values.raftLingerMs - host.clock.monoMs()
     const isDone = (): boolean =>
       ports.leader === 'self' || ports.relayedCount === 0 || (!ports.leader && !ports.waitsForLeader)
@@ -284,7 +284,7 @@ export class RunningMember {
     const member = this.#member
     if (!member || this.#isLeaving) throw new MqError('busy', 'this member starts or stops. Try again')
     this.#bootstrap.recover(member, this.#report, order)
-    if (this.#bootstrap.isRecovering && standingOf(member) !== 'new')
+    if (this.#bootstrap.isRecovering && memberStateOf(member) !== 'new')
       this.#restart(member, () => this.#folder.clear(), 0)
   }
 
@@ -293,19 +293,19 @@ export class RunningMember {
     if (!peer.report || peer.report.standing === 'paused') this.#member?.calls.disconnected(peer.name)
     this.#guard.learnLineage(peer.report?.lineage)
     this.#node?.peerChanged(peer)
-    this.#route()
+    this.#updateLeaderRoute()
   }
 
   /** Called when the role of this member has changed. */
   #onRoleChanged(): void {
-    this.#route()
+    this.#updateLeaderRoute()
     this.#mesh.report()
   }
 
-  #route(): void {
+  #updateLeaderRoute(): void {
     const own = this.#report
-    if (own.problem === REMOVED && this.#removedMs === undefined) {
-      this.#parts.host.log.warn({}, `this member has a problem: ${REMOVED}`)
+    if (own.problem === REMOVED_STORE_TEXT && this.#removedMs === undefined) {
+      this.#parts.host.log.warn({}, `this member has a problem: ${REMOVED_STORE_TEXT}`)
       this.#removedMs = this.#parts.host.clock.monoMs()
     }
     this.#leaderRoute.update(own)
@@ -342,12 +342,12 @@ export class RunningMember {
     }
   }
 
-  /** @param prepare called while the store is closed */
+  /** Restarts the member's broker. @param prepare called while the store is closed */
   #restart(member: MemberBroker, prepare: () => void, pauseMs: number): void {
     const { clock, log } = this.#parts.host
     const wasLeader = !member.broker.role.isSlave
     if (wasLeader) {
-      this.#ledMs = clock.monoMs()
+      this.#lastLeadingMs = clock.monoMs()
       log.info(
         {},
         'this member is no longer the leader: its broker shuts down, and starts again as a follower',
@@ -404,7 +404,7 @@ export class RunningMember {
     this.#restarts.problem = ''
     broker.store.features.onChange = () => this.#mesh.report()
     const { problem } = this.#report
-    if (problem !== '' && problem !== REMOVED)
+    if (problem !== '' && problem !== REMOVED_STORE_TEXT)
       this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
     this.#ports.opened(broker, cluster)
     this.#ports.serve()
@@ -462,7 +462,7 @@ export class RunningMember {
   }
 }
 
-function standingOf(member: MemberBroker | undefined): MemberReport['standing'] {
+function memberStateOf(member: MemberBroker | undefined): MemberReport['standing'] {
   if (!member) return 'paused'
   if (member.node) return 'running'
   return member.damage === undefined ? 'new' : 'damaged'

@@ -5,7 +5,7 @@ import type { Timing } from '../../replication/raft/timing.ts'
 /** A member is slow if its syncs take this many times as long as those of another one. */
 const SLOWNESS_FACTOR = 4
 
-/** The sync time that counts as slow if no other member reports its own. It equals a client's whole timeout. */
+/** The sync time that counts as slow if no other member reports one to compare with. It equals a client's timeout. */
 const SLOW_SYNC_ALONE_MS = 3000
 
 /** How long syncs must be slow before the member counts as slow, and fast before it no longer does. */
@@ -16,7 +16,7 @@ const FAST_FOR_MS = 10_000
 export class SlowDiskDetector {
   isSlow = false
   readonly #timing: Timing
-  /** Consecutive ticks that contradict `isSlow`. Ticks are used so that a process pause does not count. */
+  /** Consecutive ticks whose sync times contradict the current verdict. Ticks, unlike time, ignore a process pause. */
   #ticks = 0
 
   constructor(timing: Timing) {

@@ -16,7 +16,7 @@ import { GroupHeartbeat } from './group-heartbeat.ts'
 import { StoredGroupName } from './group-name.ts'
 import type { NameClaim } from './name-claim.ts'
 import { rejectionOf } from './rejection.ts'
-import { emptyPart, namePart, TopicUpload } from './topic-upload.ts'
+import { emptyPart, nameOnlyPart, TopicUpload } from './topic-upload.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 
@@ -32,7 +32,7 @@ const OTHER_NAMESRVS_WAIT_MS = 300
 export interface RegistrationSettings {
   /** All NameServers as `host:port`. The broker registers with each of them. */
   readonly namesrvAddrs: readonly string[]
-  /** Setting registerNameServerPeriod. */
+  /** Time between periodic registrations (setting registerNameServerPeriod). */
   readonly periodMs: number
   /** Address of this broker for slaves, which get it from the NameServers. */
   readonly haServerAddr: string
@@ -52,7 +52,7 @@ export interface RegistrationSettings {
 export interface RaftRegistrationGate {
   /** The Raft group's id. Empty while the store is in no group. */
   readonly groupId: string
-  /** @throws MqError if the NameServer does not respond */
+  /** Whether this member may register at a NameServer. @throws MqError if the NameServer does not respond */
   mayRegister(namesrv: string): Promise<boolean>
 }
 
@@ -87,7 +87,7 @@ export class BrokerRegistration {
    * Triggers a registration after the process was suspended, because another broker may have taken
    * the name in the meantime.
    */
-  readonly #stalls: StallWatch
+  readonly #stallWatch: StallWatch
   #timer: Timer | undefined
   readonly #heartbeat: GroupHeartbeat
   #isStopped = false
@@ -130,10 +130,10 @@ export class BrokerRegistration {
       isRaftMember: parts.settings.group !== undefined,
       wasRegistered: () => parts.settings.history.wasAccepted,
       hasOneNamesrv: () => this.#uploads.size === 1,
-      identity: () => this.#identity(),
+      identity: () => this.#identityFields(),
     })
-    this.#stalls = new StallWatch(broker.host.clock, () => void this.#registerAll())
-    for (const address of parts.settings.namesrvAddrs) this.#add(address)
+    this.#stallWatch = new StallWatch(broker.host.clock, () => void this.#registerAll())
+    for (const address of parts.settings.namesrvAddrs) this.#addNamesrv(address)
     if (broker.role.isSlave || parts.settings.isWaiting) return
     broker.topics.follow((configs) => this.#topicsChanged(configs))
     broker.topics.followRemovals(({ config }) => this.#topicsChanged([config]))
@@ -144,8 +144,8 @@ export class BrokerRegistration {
    * @returns number of NameServers that have accepted it
    */
   async start(): Promise<number> {
-    this.#broker.registrations = () => this.#states()
-    this.#stalls.start()
+    this.#broker.registrations = () => this.#registrationStates()
+    this.#stallWatch.start()
     this.#groupName.warnIfRenamed()
     this.#heartbeat.start()
     return this.#registerAll()
@@ -160,11 +160,11 @@ export class BrokerRegistration {
       for (const table of [this.#uploads, this.#unreachable, this.#heartbeat.namesrvs]) table.delete(address)
       this.#claim.forget(address)
     }
-    for (const address of wanted) this.#add(address)
+    for (const address of wanted) this.#addNamesrv(address)
     if (wanted.size > 0) this.#registerAgain(0)
   }
 
-  #add(address: string): void {
+  #addNamesrv(address: string): void {
     const register = (topics: TopicConfigTable, deleted: readonly string[]): Promise<boolean> =>
       this.#register(address, topics, deleted)
     this.#uploads.set(
@@ -200,7 +200,7 @@ export class BrokerRegistration {
     return this.#uploads.get(namesrv)
   }
 
-  #states(): RegistrationState[] {
+  #registrationStates(): RegistrationState[] {
     return Array.from(this.#uploads, ([namesrv, { hasAll }]) => ({
       namesrv,
       isRegistered: hasAll,
@@ -244,7 +244,7 @@ export class BrokerRegistration {
     timer?.cancel()
   }
 
-  /** Registers this slave if a master is listed. Only that response has the master's replication address. */
+  /** Registers this slave if a master is listed: only a registration returns the master's replication address. */
   async #registerWithMaster(address: string): Promise<boolean> {
     if (!(await this.#hasMaster(address))) return true
     return this.#register(address, emptyPart(this.#broker, this.#dataVersion))
@@ -255,10 +255,10 @@ export class BrokerRegistration {
     return this.#isWithMaster
   }
 
-  /** Whether clients should read from another slave. An empty one is fine if it has a master to copy soon. */
+  /** Whether clients should read from another slave. An empty slave is acceptable if it has a master to replicate. */
   get #isPoorReadSource(): boolean {
     const { replication, role, settings, store } = this.#broker
-    // A Raft member always qualifies, because it forwards requests to its leader.
+    // A Raft member is always a good read source, because it forwards requests to its leader.
     if (!role.isSlave || settings.isRaftMember) return false
     if (replication?.isRefused === true) return true
     return !this.#isWithMaster && (store.log.files.isEmpty || replication?.isBehind === true)
@@ -269,7 +269,7 @@ export class BrokerRegistration {
     this.#isStopped = true
     this.#timer?.cancel()
     this.#heartbeat.stop()
-    this.#stalls.stop()
+    this.#stallWatch.stop()
     for (const upload of this.#uploads.values()) upload.reset()
   }
 
@@ -344,7 +344,7 @@ export class BrokerRegistration {
       address,
       {
         code: RequestCode.QUERY_DATA_VERSION,
-        extFields: this.#identity(),
+        extFields: this.#identityFields(),
         body: encodeDataVersion(this.#dataVersion),
       },
       REQUEST_TIMEOUT_MS,
@@ -363,9 +363,10 @@ export class BrokerRegistration {
     return true
   }
 
-  /** @returns false if another broker has the name */
+  /** Registers all topics at a NameServer. @returns false if another broker has the name */
   async #registerAllTopics(address: string, upload: TopicUpload): Promise<boolean> {
-    if (this.#settings.isWaiting) return this.#register(address, namePart(this.#broker, this.#dataVersion))
+    if (this.#settings.isWaiting)
+      return this.#register(address, nameOnlyPart(this.#broker, this.#dataVersion))
     const isUseless = this.#broker.role.isSlave && (await this.#hasMaster(address))
     if (this.#isStopped) return true
     if (!(await upload.sendAll(!isUseless))) return false
@@ -375,7 +376,7 @@ export class BrokerRegistration {
 
   #reportDisplaced(namesrv: string): void {
     const { host, role, settings } = this.#broker
-    // A slave can be missing without being displaced: NameServers leave out slaves that lack messages.
+    // Only a master can be displaced this way: NameServers also leave out slaves that lack messages.
     if (role.isSlave || settings.isRaftMember) return
     host.log.warn(
       { namesrv },
@@ -402,11 +403,12 @@ export class BrokerRegistration {
   }
 
   async #unregister(address: string): Promise<void> {
-    const command = { code: RequestCode.UNREGISTER_BROKER, extFields: this.#identity() }
+    const command = { code: RequestCode.UNREGISTER_BROKER, extFields: this.#identityFields() }
     await this.#client.invoke(address, command, REQUEST_TIMEOUT_MS)
   }
 
   /**
+   * Sends one registration to a NameServer.
    * @returns false if another broker has the name
    * @throws MqError refused
    */
@@ -420,7 +422,7 @@ export class BrokerRegistration {
     const { directAddr, group, startId } = this.#settings
     this.#lacksMessages = this.#isPoorReadSource
     const extFields = {
-      ...this.#identity(),
+      ...this.#identityFields(),
       ...(formerHolder !== undefined && { formerHolder }),
       // These fields are for TernMQ NameServers. Others ignore them.
       ...(directAddr !== undefined && { directAddr }),
@@ -470,7 +472,7 @@ export class BrokerRegistration {
   #registerChanged(): void {
     this.#hasChanges = false
     for (const [address, upload] of this.#uploads) {
-      // All topics are sent to this NameServer once the name is free.
+      // Reset the upload, so that all topics are sent to this NameServer once the brokerName is free.
       if (this.#claim.isNameTaken(address)) upload.reset()
       // During a full upload, the changes go with its next part, or with all topics later.
       if (!upload.hasAll) continue
@@ -485,7 +487,7 @@ export class BrokerRegistration {
     }
   }
 
-  /** @param action returns whether it succeeded; logs the reason itself if not */
+  /** Runs a request to a NameServer. @param action returns whether it succeeded, and logs the reason itself if not */
   async #attempt(address: string, action: () => Promise<boolean>): Promise<boolean> {
     try {
       const isDone = await action()
@@ -517,7 +519,7 @@ export class BrokerRegistration {
     return stateVersion === undefined ? version : { ...version, stateVersion }
   }
 
-  #identity(): Readonly<Record<string, string>> {
+  #identityFields(): Readonly<Record<string, string>> {
     const { brokerName, brokerClusterName } = this.#broker.settings
     const { brokerId } = this.#broker.role
     return {

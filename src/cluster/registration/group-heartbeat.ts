@@ -22,7 +22,7 @@ export class GroupHeartbeat {
   readonly #broker: Broker
   readonly #parts: GroupHeartbeatParts
   #timer: Timer | undefined
-  #sent = ''
+  #lastSentState = ''
 
   constructor(broker: Broker, parts: GroupHeartbeatParts) {
     this.#broker = broker
@@ -53,8 +53,8 @@ export class GroupHeartbeat {
     if (Object.keys(fields).length === 0) return
     const { client, identity, isRaftMember } = this.#parts
     const text = JSON.stringify(fields)
-    if (!isRaftMember && text === this.#sent) return
-    this.#sent = text
+    if (!isRaftMember && text === this.#lastSentState) return
+    this.#lastSentState = text
     // Send one-way, because a timeout would replace the connection, and all topics would be sent again.
     const command = { code: RequestCode.BROKER_HEARTBEAT, extFields: { ...identity(), ...fields } }
     for (const namesrv of this.namesrvs) client.connected(namesrv)?.sendOneway(command)

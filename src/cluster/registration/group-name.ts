@@ -32,7 +32,7 @@ export class StoredGroupName {
   get formerName(): string | undefined {
     const { brokerName } = this.#broker.settings
     const { brokerId, isSlave } = this.#broker.role
-    // A slave with id 0 is really a master in standby.
+    // A broker in the slave role with id 0 is really a master in standby, so it does not count as lost.
     const isLost = isSlave && brokerId > 0 && !this.#broker.replication?.isMasterUp
     return isLost && this.#name !== '' && this.#name !== brokerName ? this.#name : undefined
   }

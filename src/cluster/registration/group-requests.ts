@@ -33,7 +33,7 @@ export class GroupRequests {
     this.#parts = parts
   }
 
-  /** @throws MqError connectionLost, timeout */
+  /** Sends a request to another server. @throws MqError connectionLost, timeout */
   invoke(
     address: string,
     code: number,

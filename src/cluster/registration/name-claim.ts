@@ -22,8 +22,8 @@ const REQUEST_TIMEOUT_MS = 3000
 const SILENT_MS_MAX = 2000
 
 /**
- * A rejected broker repeats its request every second, a RocketMQ broker every 30 seconds. If it
- * sends none for this long, it was stopped or renamed.
+ * A name conflict ends after this long without a request from the rejected broker, which repeats it every second
+ * (RocketMQ: every 30 seconds) until it is stopped or renamed.
  */
 const CONFLICT_MS_MAX = 90_000
 
@@ -31,7 +31,7 @@ const CONFLICT_MS_MAX = 90_000
 const IS_STOPPING = 'isStopping'
 
 /** Matches `host:port`. Addresses from unauthenticated requests are checked with it before they are logged. */
-const ADDRESS = /^[\w.:[\]-]{1,255}:\d{1,5}$/
+const ADDRESS_PATTERN = /^[\w.:[\]-]{1,255}:\d{1,5}$/
 
 /**
  * Prevents two brokers from using the same name. RocketMQ's NameServers give the name to the broker
@@ -50,15 +50,15 @@ export class NameClaim {
   /** `host:port` as registered with NameServers. */
   readonly #ownAddress: string
   /** Brokers that already had the name when this one tried to register, by NameServer. */
-  readonly #holders = new Map<string, string>()
+  readonly #holdersByNamesrv = new Map<string, string>()
   /** NameServers where this broker is registered. */
   readonly #registeredAt = new Set<string>()
   /** NameServers whose routes listed this broker at the last check. */
   readonly #listedAt = new Set<string>()
-  /** The last broker that requested the name while this one had it. */
+  /** The last other broker that tried to register under this broker's name. */
   #requester: { readonly address: string; readonly seenMs: number } | undefined
   #isChecking = false
-  /** The last broker that had the name and runs in another role now. */
+  /** The last broker that had this brokerName, and now runs in another role. */
   formerHolder: string | undefined
   /** Called when another broker has the name at all NameServers that respond. */
   onLost: (holder: string) => void = () => undefined
@@ -96,29 +96,27 @@ export class NameClaim {
 
   /** Called when the broker no longer registers with a NameServer. */
   forget(namesrv: string): void {
-    for (const table of [this.#holders, this.#listedAt, this.#registeredAt]) table.delete(namesrv)
+    for (const table of [this.#holdersByNamesrv, this.#listedAt, this.#registeredAt]) table.delete(namesrv)
   }
 
-  /** Whether the routes of a NameServer had this broker at the last call of `isFree`. */
+  /** Whether a NameServer's routes listed this broker at the last check. */
   isListedAt(namesrv: string): boolean {
     return this.#listedAt.has(namesrv)
   }
 
   /** Address of another broker with this name. Undefined if there is none. */
   get conflict(): string | undefined {
-    const [holder] = this.#holders.values()
+    const [holder] = this.#holdersByNamesrv.values()
     if (holder !== undefined) return holder
     const isRecent =
       this.#requester && this.#broker.host.clock.monoMs() - this.#requester.seenMs < CONFLICT_MS_MAX
     return isRecent ? this.#requester?.address : undefined
   }
 
-  /**
-   * The broker that holds this one's name, or gets the first chance to register. Undefined if this one may register.
-   */
+  /** The broker that holds this brokerName, or may register before this one. Undefined if this one may register. */
   get waitsFor(): string | undefined {
     if (this.#registeredAt.size > 0) return undefined
-    const [holder] = this.#holders.values()
+    const [holder] = this.#holdersByNamesrv.values()
     return holder ?? this.#conflictFile.yieldsTo
   }
 
@@ -128,10 +126,10 @@ export class NameClaim {
    */
   get registrationProblem(): string | undefined {
     if (this.#registeredAt.size > 0) return undefined
-    const [refusal] = this.#holders
+    const [refusal] = this.#holdersByNamesrv
     if (refusal !== undefined) return this.#nameTakenText(...refusal)
     const first = this.#conflictFile.yieldsTo
-    return first === undefined ? undefined : this.#yieldText(first)
+    return first === undefined ? undefined : this.#waitForHolderText(first)
   }
 
   /**
@@ -144,7 +142,7 @@ export class NameClaim {
     const listed = await this.memberAt(namesrv, brokerId)
     if (listed === this.#ownAddress) this.#listedAt.add(namesrv)
     else this.#listedAt.delete(namesrv)
-    const holder = listed ?? this.#holders.get(namesrv)
+    const holder = listed ?? this.#holdersByNamesrv.get(namesrv)
     // A Raft member skips this check, because its group decides who has the name.
     if (holder === this.#ownAddress || this.#broker.settings.isRaftMember) return true
     // Contact the holder even if the result is known, so that the holder also reports the conflict.
@@ -164,9 +162,9 @@ export class NameClaim {
   /** Stops waiting for a broker that had the name, if it does not need the name any more. */
   async #checkFormerHolder(namesrv: string): Promise<void> {
     if (!this.isNameTaken(namesrv)) return
-    const former = this.#holders.get(namesrv) ?? this.#conflictFile.yieldsTo
+    const former = this.#holdersByNamesrv.get(namesrv) ?? this.#conflictFile.yieldsTo
     if (former === undefined || !(await this.#hasOtherRole(former))) return
-    this.#holders.delete(namesrv)
+    this.#holdersByNamesrv.delete(namesrv)
     this.#conflictFile.endWait()
     this.formerHolder = former
   }
@@ -182,8 +180,8 @@ export class NameClaim {
   /** Called when another broker has the name at this NameServer. */
   nameTaken(namesrv: string, holder: string): void {
     this.#registeredAt.delete(namesrv)
-    if (this.#holders.get(namesrv) === holder) return
-    this.#holders.set(namesrv, holder)
+    if (this.#holdersByNamesrv.get(namesrv) === holder) return
+    this.#holdersByNamesrv.set(namesrv, holder)
     // A broker in standby has already logged the reason at its start.
     if (!this.isStandby)
       this.#broker.host.log.error({ namesrv, heldBy: holder }, this.#nameTakenText(namesrv, holder))
@@ -198,7 +196,8 @@ export class NameClaim {
 
   /** Called when the broker that has taken the name of this one is gone: this one registers again. */
   regain(from: string): void {
-    for (const [namesrv, holder] of this.#holders) if (holder === from) this.#holders.delete(namesrv)
+    for (const [namesrv, holder] of this.#holdersByNamesrv)
+      if (holder === from) this.#holdersByNamesrv.delete(namesrv)
     this.#conflictFile.endWait()
     this.formerHolder = from
   }
@@ -207,7 +206,7 @@ export class NameClaim {
   isNameTaken(namesrv: string): boolean {
     return (
       this.isStandby ||
-      this.#holders.has(namesrv) ||
+      this.#holdersByNamesrv.has(namesrv) ||
       (!this.#registeredAt.has(namesrv) && this.#conflictFile.yieldsTo !== undefined)
     )
   }
@@ -216,9 +215,9 @@ export class NameClaim {
   registered(namesrv: string): void {
     const isNew = !this.#registeredAt.has(namesrv)
     this.#registeredAt.add(namesrv)
-    this.#holders.delete(namesrv)
-    if (this.#holders.size === 0) this.#conflictFile.put(undefined)
-    // The error that was logged earlier did not mention this NameServer.
+    this.#holdersByNamesrv.delete(namesrv)
+    if (this.#holdersByNamesrv.size === 0) this.#conflictFile.put(undefined)
+    // Log the registration, because the earlier name conflict error did not mention this NameServer.
     else if (isNew) this.#broker.host.log.info({ namesrv }, this.#registeredText())
   }
 
@@ -228,8 +227,8 @@ export class NameClaim {
    */
   async leave(): Promise<void> {
     this.#registeredAt.clear()
-    const namesrvs = [...this.#holders.keys()]
-    const holders = [...new Set(this.#holders.values())]
+    const namesrvs = [...this.#holdersByNamesrv.keys()]
+    const holders = [...new Set(this.#holdersByNamesrv.values())]
     await Promise.all([
       ...namesrvs.map((namesrv) => this.#updateRejectedList(namesrv, RequestCode.DELETE_KV_CONFIG, {})),
       ...holders.map((holder) => this.#endConflictAt(holder)),
@@ -257,7 +256,7 @@ export class NameClaim {
   #recordRequester(request: Request): void {
     const address = request.optionalText('brokerAddr')
     const { brokerId } = this.#broker.role
-    const isOtherBroker = address !== this.#ownAddress && ADDRESS.test(address ?? '')
+    const isOtherBroker = address !== this.#ownAddress && ADDRESS_PATTERN.test(address ?? '')
     if (address === undefined || !isOtherBroker || request.optionalInteger('brokerId', brokerId) !== brokerId)
       return
     if (request.optionalText(IS_STOPPING) === 'true') {
@@ -280,7 +279,7 @@ export class NameClaim {
     this.#isChecking = true
     await Promise.all([...this.#registeredAt].map((namesrv) => this.#checkHolder(namesrv)))
     this.#isChecking = false
-    if (this.#holders.size > 0) return
+    if (this.#holdersByNamesrv.size > 0) return
     this.#requester = requester
     this.#broker.host.log.error(
       { sameNameAt: requester.address },
@@ -293,7 +292,7 @@ export class NameClaim {
     try {
       await this.isFree(namesrv)
     } catch (error) {
-      // The next registration retries this, and logs errors.
+      // Log only as debug, because the next registration retries this request and logs errors.
       this.#broker.host.log.debug({ namesrv, error: messageOf(error) }, 'cannot reach NameServer')
     }
   }
@@ -338,7 +337,7 @@ export class NameClaim {
     return `this broker is registered with NameServer ${[...this.#registeredAt].join(', ')}`
   }
 
-  #yieldText(first: string): string {
+  #waitForHolderText(first: string): string {
     return (
       `this broker is not registered yet: when its store was last open, the name ${this.#broker.settings.brokerName} was used by the broker at ${first}. ` +
       'If that broker does not start within 30 s, this one registers'
@@ -362,7 +361,7 @@ export class NameClaim {
     const { brokerId } = this.#broker.role
     let response: RemotingCommand
     try {
-      const command = { code: RequestCode.GET_BROKER_MEMBER_GROUP, extFields: this.#identity() }
+      const command = { code: RequestCode.GET_BROKER_MEMBER_GROUP, extFields: this.#identityFields() }
       response = await this.#client.invoke(address, command, SILENT_MS_MAX)
     } catch (error) {
       if (error instanceof MqError) return false
@@ -377,7 +376,7 @@ export class NameClaim {
   /** Informs the name's holder that this broker is stopping. RocketMQ brokers ignore this, and report no conflicts. */
   async #endConflictAt(holder: string): Promise<void> {
     try {
-      const extFields = { ...this.#identity(), [IS_STOPPING]: 'true' }
+      const extFields = { ...this.#identityFields(), [IS_STOPPING]: 'true' }
       await this.#client.invoke(
         holder,
         { code: RequestCode.GET_BROKER_MEMBER_GROUP, extFields },
@@ -389,7 +388,7 @@ export class NameClaim {
   }
 
   /** Fields of a request for the broker that has this broker's name. */
-  #identity(): Readonly<Record<string, string>> {
+  #identityFields(): Readonly<Record<string, string>> {
     const { brokerClusterName: clusterName, brokerName } = this.#broker.settings
     const { brokerId } = this.#broker.role
     return { clusterName, brokerName, brokerId: String(brokerId), brokerAddr: this.#ownAddress }

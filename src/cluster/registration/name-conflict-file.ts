@@ -22,9 +22,9 @@ export const REFUSAL_FILE = new StateFile<string>('ternmq/name-refused', {
 export class NameConflictFile {
   readonly #broker: Broker
   readonly #file: SavedState<string>
-  /** The broker that used the name when the store was last open. Undefined until it is read. */
-  #before: { readonly holder: string | undefined; readonly untilMs: number } | undefined
-  #isThere = false
+  /** The other broker that used this brokerName when the store was last open. Undefined until the file is read. */
+  #formerHolder: { readonly holder: string | undefined; readonly untilMs: number } | undefined
+  #hasStoredHolder = false
   /** Ensures that only one write runs at a time. */
   #writing: Promise<void> = Promise.resolve()
 
@@ -35,16 +35,16 @@ export class NameConflictFile {
 
   /** Address of the broker that this one waits for. Undefined if it need not wait. */
   get yieldsTo(): string | undefined {
-    this.#before ??= this.#read()
-    const { holder, untilMs } = this.#before
+    this.#formerHolder ??= this.#read()
+    const { holder, untilMs } = this.#formerHolder
     return this.#broker.host.clock.monoMs() < untilMs ? holder : undefined
   }
 
-  /** @param holder address of the broker that uses the name; undefined if it is this one */
+  /** Stores which broker uses the brokerName. @param holder its address; undefined if it is this broker */
   put(holder: string | undefined): void {
-    this.#before = { holder: undefined, untilMs: 0 }
-    if (holder === undefined && !this.#isThere) return
-    this.#isThere = holder !== undefined
+    this.#formerHolder = { holder: undefined, untilMs: 0 }
+    if (holder === undefined && !this.#hasStoredHolder) return
+    this.#hasStoredHolder = holder !== undefined
     const { host, role, settings } = this.#broker
     if (holder === undefined)
       host.log.info({}, `the name conflict is resolved: this broker is registered as ${settings.brokerName}`)
@@ -54,7 +54,7 @@ export class NameConflictFile {
 
   /** Called when the other broker does not need the name any more. */
   endWait(): void {
-    this.#before = { holder: undefined, untilMs: 0 }
+    this.#formerHolder = { holder: undefined, untilMs: 0 }
   }
 
   /** Resolves when all writes are done. */
@@ -78,7 +78,7 @@ export class NameConflictFile {
   #read(): { readonly holder: string | undefined; readonly untilMs: number } {
     const { host, role, settings } = this.#broker
     const text = this.#file.read() ?? ''
-    this.#isThere = text !== ''
+    this.#hasStoredHolder = text !== ''
     // Compare the broker id too: a broker that is now a slave does not compete with its master.
     const [name, holder, brokerId = '0'] = text.trim().split(' ')
     const untilMs = host.clock.monoMs() + YIELD_MS

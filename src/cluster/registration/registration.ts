@@ -9,9 +9,7 @@ import {
 import { NameClaim } from './name-claim.ts'
 import type { TopicUpload } from './topic-upload.ts'
 
-/**
- * A broker's registration at the NameServers. The name claim is permanent; each role has its own `BrokerRegistration`.
- */
+/** A broker's registration at the NameServers. It keeps one name claim, and creates a `BrokerRegistration` per role. */
 export class Registration {
   readonly claim: NameClaim
   /** Called before the broker registers, once for each of its roles. */

@@ -16,8 +16,8 @@ const MAPPED_QUEUE_BYTES = 12
 /** Maximum number of deleted topics per registration part. The first part of a full upload rarely has any. */
 const DELETED_MAX = 200
 
-/** Maximum number of changed topics to remember while a NameServer is down. The others are only sent later. */
-const WAITING_MAX = 1000
+/** Maximum number of changed topics to remember while a NameServer is down. The rest go with the next full upload. */
+const PENDING_CHANGES_MAX = 1000
 
 /**
  * Dummy mapping name that marks a partial registration. With deleteTopicWithBrokerRegistration, NameServers delete the
@@ -32,7 +32,7 @@ export interface UploadPort {
    * @returns false if another broker has the name
    */
   register(topics: TopicConfigTable, deleted: readonly string[]): Promise<boolean>
-  /** The present version of the topics. */
+  /** Returns the current data version of the broker's topic table. */
   dataVersion(): DataVersion
 }
 
@@ -56,12 +56,12 @@ export class TopicUpload {
   fullUploadCount = 0
   readonly #broker: Broker
   readonly #port: UploadPort
-  readonly #changed = new Set<string>()
+  readonly #changedTopics = new Set<string>()
   #fullUpload: FullUpload | undefined
   #sending: Promise<boolean> | undefined
-  /** Whether the NameServer has all topics, except for `#changed`. */
+  /** Whether the NameServer has all topics, except for `#changedTopics`. */
   #hasAll = false
-  /** The brokerPermission and the drain closure at the time of the last full upload. */
+  /** The brokerPermission at the last full upload. `#closure` is the same for a drain's closing of topics. */
   #permission = 0
   #closure: Broker['topics']['closure']
   #partCount = 0
@@ -84,7 +84,7 @@ export class TopicUpload {
 
   /** Whether topics are being sent, so that the NameServer temporarily has a different version. */
   get isBusy(): boolean {
-    return this.#sending !== undefined || this.#changed.size > 0
+    return this.#sending !== undefined || this.#changedTopics.size > 0
   }
 
   /** Called when the NameServer may have lost topics. Sends nothing more until `sendAll`. */
@@ -94,7 +94,8 @@ export class TopicUpload {
   }
 
   markChanged(topic: string): void {
-    if (this.#hasAll || this.#fullUpload || this.#changed.size < WAITING_MAX) this.#changed.add(topic)
+    if (this.#hasAll || this.#fullUpload || this.#changedTopics.size < PENDING_CHANGES_MAX)
+      this.#changedTopics.add(topic)
   }
 
   /**
@@ -128,7 +129,7 @@ export class TopicUpload {
     // Yield first, so that the caller can store the promise.
     await undefined
     try {
-      while (this.#fullUpload || (this.#hasAll && this.#changed.size > 0)) {
+      while (this.#fullUpload || (this.#hasAll && this.#changedTopics.size > 0)) {
         if (!(await this.#sendPart())) this.reset()
         // Yield between parts, so that the uploads to several NameServers do not add up in one turn.
         else if (this.#fullUpload) await slices.pause()
@@ -148,16 +149,16 @@ export class TopicUpload {
     const isFirst = whole?.isBegun === false
     // Send the broker's own topic first, because brokers find each other by its route.
     if (isFirst) part.add(this.#broker.settings.brokerName)
-    for (const topic of this.#changed) {
+    for (const topic of this.#changedTopics) {
       if (part.isFull) break
-      this.#changed.delete(topic)
+      this.#changedTopics.delete(topic)
       part.addChanged(topic)
     }
     if (whole) this.#fill(part, whole)
     const isLast = whole?.rest.length === 0
     // A slave does not track topic changes, so it keeps the version from the start of the upload.
     const version = whole && this.#broker.role.isSlave ? whole.dataVersion : this.#port.dataVersion()
-    const isComplete = this.#changed.size === 0 && (whole ? isLast : !this.isOutdated)
+    const isComplete = this.#changedTopics.size === 0 && (whole ? isLast : !this.isOutdated)
     const table = part.table(isComplete ? version : this.#partVersion(version), isFirst && isComplete)
     if (!(await this.#port.register(table, part.deleted))) return false
     if (isLast && this.#fullUpload === whole) {
@@ -189,8 +190,8 @@ export function emptyPart(broker: Broker, dataVersion: DataVersion): TopicConfig
   return new RegistrationPart(broker).table(dataVersion, false)
 }
 
-/** A registration by which brokers and tools find a broker, but clients do not. NameServers require two topics. */
-export function namePart(broker: Broker, dataVersion: DataVersion): TopicConfigTable {
+/** Builds a registration that shows this broker to brokers and tools, but not clients. NameServers need two topics. */
+export function nameOnlyPart(broker: Broker, dataVersion: DataVersion): TopicConfigTable {
   const part = new RegistrationPart(broker)
   part.add(broker.settings.brokerName)
   part.add(SystemTopic.SELF_TEST)
@@ -199,7 +200,7 @@ export function namePart(broker: Broker, dataVersion: DataVersion): TopicConfigT
 
 /** The topics of one registration, with their mappings. */
 class RegistrationPart {
-  /** Deleted topics. A tool removes routes only at the NameServers that it knows, and none of a deleted group. */
+  /** Deleted topics to report, as a tool removes routes only at NameServers it knows, and none for a deleted group. */
   readonly deleted: string[] = []
   readonly #broker: Broker
   readonly #configs = new Map<string, TopicConfig>()
@@ -244,7 +245,7 @@ class RegistrationPart {
     this.#bytes += TOPIC_BYTES + 2 * name.length + MAPPED_QUEUE_BYTES * mapping.hostedQueues.size
   }
 
-  /** @param isWhole whether the broker has no other topics */
+  /** Builds the topic table to send. @param isWhole whether the broker has no other topics */
   table(dataVersion: DataVersion, isWhole: boolean): TopicConfigTable {
     if (!isWhole) this.#mappings.set(PART_MARK, { bname: this.#broker.settings.brokerName, topic: PART_MARK })
     return {

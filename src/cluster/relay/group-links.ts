@@ -5,7 +5,7 @@ import { RELAY_CALL, type RelayGrant, type RelayRequest } from '../../protocol/p
 import type { CatalogueParticipant } from '../catalogue/participant.ts'
 import { scaledWaitMs } from '../catalogue/survey.ts'
 import type { ClientRelay } from '../client-relay.ts'
-import { orderFor } from './stated-client.ts'
+import { relayRequestFor } from './stated-client.ts'
 
 const CALL_MS_MAX = 3000
 
@@ -21,7 +21,7 @@ interface RelayTarget {
   readonly address: string
   /** The follower through which the leader is reached, if it is not reachable directly. */
   readonly via: string | undefined
-  /** Tickets of the connections to drain, for the next request to the leader. */
+  /** Tickets of the relayed connections that the leader is to close gracefully, sent with the next request. */
   readonly drained: string[]
   linkCount: number
   isOutdated: boolean
@@ -64,7 +64,7 @@ export class GroupLinks {
 
   readonly #open: ClientRelay['connect'] = async (group, client) => {
     const { cluster, groups, membership } = this.#parts
-    const order = orderFor(client, membership.settings)
+    const order = relayRequestFor(client, membership.settings)
     const { address, ticket } = await groups.call(group, RELAY_CALL, order, CALL_MS_MAX)
     const via = groups.relayAddressOf(group)
     const fields = { ticket, ...(via && { [FOR_LEADER]: 'true' }) }

@@ -4,7 +4,7 @@ import { RELAY_CALL } from '../../protocol/peer/relay-call.ts'
 import type { CatalogueParticipant } from '../catalogue/participant.ts'
 import { GroupLinks } from './group-links.ts'
 import { RelayTickets } from './relay-tickets.ts'
-import { clientIn } from './stated-client.ts'
+import { readRelayedClient } from './stated-client.ts'
 
 const LEADER_CHECK_MS = 2000
 
@@ -16,7 +16,7 @@ export function relayClients(participant: CatalogueParticipant, scope: Scope): v
     for (const ticket of order.drained ?? []) tickets.drain(ticket)
     return {
       address: endpointText(broker.settings.advertised),
-      ticket: order.client ? tickets.issue(clientIn(order, membership.settings)) : '',
+      ticket: order.client ? tickets.issue(readRelayedClient(order, membership.settings)) : '',
     }
   })
   cluster.relay = { connect: links.connect, redeem: tickets.redeem }

@@ -5,8 +5,8 @@ import { RelayedConnection } from '../../replication/raft/links/relayed-connecti
 import type { RelayedClient } from '../../replication/raft/links/reported-ports.ts'
 import type { ClientRelay } from '../client-relay.ts'
 
-const UNUSED_MS_MAX = 10_000
-const UNUSED_MAX = 20_000
+const TICKET_TTL_MS = 10_000
+const UNUSED_TICKETS_MAX = 20_000
 
 interface Ticket {
   readonly client: RelayedClient
@@ -18,8 +18,8 @@ interface Ticket {
 export class RelayTickets {
   readonly #random: Random
   readonly #scope: Scope
-  readonly #unused = new Map<string, Ticket>()
-  readonly #used = new Map<string, Ticket>()
+  readonly #unusedTickets = new Map<string, Ticket>()
+  readonly #redeemedTickets = new Map<string, Ticket>()
 
   constructor(random: Random, scope: Scope) {
     this.#random = random
@@ -27,24 +27,28 @@ export class RelayTickets {
   }
 
   issue(client: RelayedClient): string {
-    if (this.#unused.size >= UNUSED_MAX) throw new MqError('busy', 'too many clients connect at once')
+    if (this.#unusedTickets.size >= UNUSED_TICKETS_MAX)
+      throw new MqError('busy', 'too many clients connect at once')
     const id = this.#random.bytes(16).toString('hex')
-    this.#unused.set(id, { client, isDrained: false })
-    this.#scope.after(UNUSED_MS_MAX, () => this.#unused.delete(id))
+    this.#unusedTickets.set(id, { client, isDrained: false })
+    this.#scope.after(TICKET_TTL_MS, () => this.#unusedTickets.delete(id))
     return id
   }
 
   readonly redeem: ClientRelay['redeem'] = (id, connection) => {
-    const ticket = this.#unused.get(id)
+    const ticket = this.#unusedTickets.get(id)
     if (!ticket) return undefined
-    this.#unused.delete(id)
-    this.#used.set(id, ticket)
-    return [new GroupConnection(connection, ticket, () => this.#used.delete(id)), ticket.client.protocol]
+    this.#unusedTickets.delete(id)
+    this.#redeemedTickets.set(id, ticket)
+    return [
+      new GroupConnection(connection, ticket, () => this.#redeemedTickets.delete(id)),
+      ticket.client.protocol,
+    ]
   }
 
   drain(id: string): void {
-    this.#unused.delete(id)
-    const ticket = this.#used.get(id)
+    this.#unusedTickets.delete(id)
+    const ticket = this.#redeemedTickets.get(id)
     if (ticket) ticket.isDrained = true
     ticket?.drain?.()
   }

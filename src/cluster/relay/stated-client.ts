@@ -6,16 +6,16 @@ import { clientJson, type RelayedClient, readClient } from '../../replication/ra
 import { isValidProof, proofOf } from '../../replication/stream/handshake.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 
-export function orderFor(ends: RelayedClient, { haSecret }: ClusterSettings): RelayRequest {
+export function relayRequestFor(ends: RelayedClient, { haSecret }: ClusterSettings): RelayRequest {
   const client = JSON.stringify(clientJson(ends))
   return { client, proof: proofOf(haSecret, 'relay', [client]) }
 }
 
 /**
- * Reads a relayed client's identity after checking the sender. With authentication, the request guard has done that.
+ * Reads a relayed client's identity, and checks the sending broker unless authentication has already done so.
  * @throws MqError noPermission, badBody
  */
-export function clientIn(
+export function readRelayedClient(
   { client = '', isLocal, proof = '' }: RelayRequest,
   settings: ClusterSettings,
 ): RelayedClient {

@@ -19,7 +19,7 @@ export class GroupTables implements ReplicaTables {
 
   contents(): TableContents {
     const tables = this.#tables.contents()
-    return this.#users?.isUnused === false ? [...tables, [USERS_TABLE, this.#users.encode()]] : tables
+    return this.#users?.hasNoUsers === false ? [...tables, [USERS_TABLE, this.#users.encode()]] : tables
   }
 
   follow(
@@ -36,7 +36,7 @@ export class GroupTables implements ReplicaTables {
   }
 
   *prepare(name: string, content: Buffer, logEnd?: number): Steps<() => void> {
-    if (name === USERS_TABLE) return () => this.#users?.take(content)
+    if (name === USERS_TABLE) return () => this.#users?.applyFromMaster(content)
     return yield* this.#tables.prepare(name, content, logEnd)
   }
 

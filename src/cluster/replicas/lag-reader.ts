@@ -3,7 +3,7 @@ import type { Host, Logger } from '../../base/host.ts'
 import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
 
-/** Reads a replica's lag from the log. Never throws, because timers request the broker's status. */
+/** Reads a replica's lag from the log. Never throws, because timer callbacks also request the broker's status. */
 export class LagReader {
   readonly #log: Logger
   readonly #inSyncMsMax: number
@@ -14,7 +14,7 @@ export class LagReader {
     this.#inSyncMsMax = inSyncMsMax
   }
 
-  /** @param readMs returns the age of the oldest message that the replica lacks */
+  /** Returns a replica's lag and sync state. @param readMs returns the age of the oldest message that it lacks */
   of(copy: string, readMs: () => number): Pick<ReplicaStatus, 'lagMs' | 'isInSync'> {
     try {
       const lagMs = readMs()

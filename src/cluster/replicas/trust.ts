@@ -13,7 +13,7 @@ export function isTrusted(
 }
 
 /**
- * Whether a host is trusted for being local. Not if clients must authenticate: local programs could read all messages.
+ * Whether a host is trusted because it is local. Never with client authentication, which local programs could bypass.
  */
 export function isLocalTrusted(host: string, { aclEnable, authenticationEnabled }: AuthSettings): boolean {
   return isLoopback(host) && !aclEnable && !authenticationEnabled

@@ -31,7 +31,7 @@ export async function changeEach<Item, Result>(
   return results
 }
 
-/** Returns the groups that a tool misses if it calls each registered master. Empty if the NameServers cannot tell. */
+/** Returns the groups without a registered master, which a tool therefore misses. Empty if the NameServers fail. */
 export async function unlistedGroups({ catalogue, host }: Broker, masters: Masters): Promise<string[]> {
   try {
     const listed = new Set(await withTimeout(host.clock, masters.masterNames(), NAMESRV_MS_MAX))

@@ -33,7 +33,7 @@ export class ConsumerGroups {
     const { catalogue } = this.#broker
     catalogue.add({
       kind: CONSUMER_GROUPS,
-      keys: () => this.#explicitNames(),
+      keys: () => this.#nonDefaultGroupNames(),
       local: (name) => this.#localEntry(name),
       withDefaults: {
         keys: () => Array.from(this.#broker.groups.configs(), ({ groupName }) => groupName),
@@ -72,7 +72,8 @@ export class ConsumerGroups {
 
   setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): Promise<ChangedGroups> {
     return this.#change([config.groupName], (draft, name) => {
-      const entry = draft.get(CONSUMER_GROUPS, name) ?? consumerGroupEntry(config, this.#unreadableOf(config))
+      const entry =
+        draft.get(CONSUMER_GROUPS, name) ?? consumerGroupEntry(config, this.#unreadableTopicsOf(config))
       const others = entry.unreadable.filter((each) => each !== topic)
       draft.set(CONSUMER_GROUPS, name, {
         ...entry,
@@ -82,8 +83,8 @@ export class ConsumerGroups {
   }
 
   /**
-   * Deletes a consumer group. Tools call each running master, which deletes its own offsets. Without a scope, one
-   * broker may be meant.
+   * Deletes a consumer group. Tools call each running master, which deletes its own offsets. A request without a scope
+   * may be meant for only one broker.
    */
   async delete(name: string, isOffsetsToo: boolean, scope: ChangeScope | undefined): Promise<ChangedGroups> {
     const down = isOffsetsToo && isClusterWide(scope) ? await unlistedGroups(this.#broker, this.#masters) : []
@@ -107,7 +108,7 @@ export class ConsumerGroups {
     )
   }
 
-  *#explicitNames(): Iterable<string> {
+  *#nonDefaultGroupNames(): Iterable<string> {
     for (const { groupName } of this.#broker.groups.configs())
       if (this.#localEntry(groupName)) yield groupName
   }
@@ -120,14 +121,14 @@ export class ConsumerGroups {
     const { groups } = this.#broker
     const config = groups.get(name)
     if (!config || !this.covers(name)) return undefined
-    const unreadable = this.#unreadableOf(config)
+    const unreadable = this.#unreadableTopicsOf(config)
     const isDefault = unreadable.length === 0 && isDeepStrictEqual(config, subscriptionGroupConfig(name))
     return isDefault && !isDefaultToo && groups.mayCreate(name)
       ? undefined
       : consumerGroupEntry(config, unreadable)
   }
 
-  #unreadableOf(config: SubscriptionGroupConfig): string[] {
+  #unreadableTopicsOf(config: SubscriptionGroupConfig): string[] {
     const { groups } = this.#broker
     const topics = groups.forbiddenOf([config]).get(config.groupName)?.keys() ?? []
     return [...topics].filter((topic) => !groups.mayRead(config.groupName, topic))
@@ -137,7 +138,7 @@ export class ConsumerGroups {
     const { groups } = this.#broker
     const [config, name, unreadable] = [consumerConfigOf(entry), entry.groupName, new Set(entry.unreadable)]
     if (!isDeepStrictEqual(config, groups.get(name))) groups.put(config)
-    for (const topic of this.#unreadableOf(config))
+    for (const topic of this.#unreadableTopicsOf(config))
       if (!unreadable.has(topic)) groups.setReadable(name, topic, true)
     for (const topic of unreadable) if (groups.mayRead(name, topic)) groups.setReadable(name, topic, false)
   }

@@ -1,4 +1,4 @@
-// Keeps a topic's partition numbers (`TopicEntry.partitions`) consistent with its shares.
+// Keeps a topic's partition numbers (`TopicEntry.partitions`) consistent with its queues on each broker group.
 
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
@@ -40,10 +40,10 @@ export function withPartitionNumbers(
     if (hasQueue(next, place)) return place
     return hasClients && isFixed(place.group) ? (spare.shift() ?? place) : []
   })
-  return withPlaces(next, [...kept, ...spare, ...added.filter(({ group }) => !isFixed(group))])
+  return withPartitionList(next, [...kept, ...spare, ...added.filter(({ group }) => !isFixed(group))])
 }
 
-/** @throws MqError refused if a partition of a pinned topic would lose its queue */
+/** Checks that a pinned topic keeps its partitions. @throws MqError refused if one would lose its queue */
 export function checkPartitionsStay(
   draft: CatalogueDraft,
   name: string,
@@ -53,7 +53,7 @@ export function checkPartitionsStay(
   const before = draft.get(TOPICS, name)
   if (!before || next.shares.length === 0 || staysAlone(before, next)) return
   const isFixed = hasFixedNumbersAt(draft, name, before)
-  const lost = placesOf(before).flatMap((place, partition) =>
+  const lost = partitionLocationsOf(before).flatMap((place, partition) =>
     hasQueue(before, place) && !hasQueue(next, place) && isFixed(place.group)
       ? `${partition} (${place.group})`
       : [],
@@ -65,12 +65,12 @@ export function checkPartitionsStay(
     )
 }
 
-export function placesOf(entry: TopicEntry): readonly PartitionLocation[] {
+export function partitionLocationsOf(entry: TopicEntry): readonly PartitionLocation[] {
   return new PartitionMap(partitionRangesOf(entry)).places
 }
 
-/** Sets a topic's partition list. Omits the list if it follows from the topic's only share. */
-export function withPlaces(entry: TopicEntry, places: readonly PartitionLocation[]): TopicEntry {
+/** Sets a topic's partition list. Omits the list if it follows from the queues of the topic's only broker group. */
+export function withPartitionList(entry: TopicEntry, places: readonly PartitionLocation[]): TopicEntry {
   const runs: PartitionRange[] = []
   for (const { group, queueId } of places) {
     const last = runs.at(-1)

@@ -10,9 +10,7 @@ import type { Cluster } from '../cluster.ts'
 import { registeredGroup } from '../registration/registered-members.ts'
 import type { TopicUpload } from '../registration/topic-upload.ts'
 
-/**
- * Range of the poll intervals. All polls take about 10 s, in which a tool calls the other brokers and the NameServers.
- */
+/** First interval for polling a route. All polls take about 10 s, in which a tool calls the other servers. */
 const POLL_MS_MIN = 10
 const POLL_MS_MAX = 2000
 
@@ -21,7 +19,7 @@ interface MarkerRoute {
   readonly namesrv: string
   readonly upload: TopicUpload
   readonly wholeCount: number
-  /** Whether this is the topic's newest watch. An older one must not remove a newer one's route. */
+  /** Whether this is the topic's newest watch. An older watch must not remove the marker route of a newer one. */
   isNewest(): boolean
 }
 
@@ -74,7 +72,7 @@ export class RouteWatch {
     const { client, registration } = this.#cluster
     const { catalogue, topics } = this.#broker
     const upload = registration.uploadTo(namesrv)
-    // Register the deletion first, or it would remove the marker route later.
+    // Register the topic's deletion first, or that registration would later remove the marker route.
     if (!(upload && (await upload.sendChanged())) || topics.get(topic)) return undefined
     const { fullUploadCount } = upload
     const queues = {
@@ -88,7 +86,7 @@ export class RouteWatch {
       { brokerDatas: [], queueDatas: [queues], filterServerTable: new Map() },
       'strict',
     )
-    // RocketMQ 4 lacks this request, but keeps the former route, which works as a marker too.
+    // RocketMQ 4 lacks this request, but keeps the topic's former route, which also works as the marker route.
     await client.invoke(
       namesrv,
       { code: RequestCode.REGISTER_TOPIC_IN_NAMESRV, extFields: { topic }, body },

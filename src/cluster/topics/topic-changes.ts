@@ -20,16 +20,22 @@ import { type ChangeScope, isClusterWide } from '../../protocol/model/change-sco
 import type { PartitionLayout } from '../../protocol/model/partition-layout.ts'
 import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
 import { changeEach } from './changes.ts'
-import { checkPartitionsStay, placesOf, setTopic, withPartitionNumbers, withPlaces } from './numbering.ts'
+import {
+  checkPartitionsStay,
+  partitionLocationsOf,
+  setTopic,
+  withPartitionList,
+  withPartitionNumbers,
+} from './numbering.ts'
 import { evenGroups, PLACED_GROUPS_MAX, rankedGroups, takesQueues } from './placement.ts'
 import type { RouteWatch } from './route-watch.ts'
 import {
   idAt,
-  merged,
   newTopicId,
   removeShares,
   settingsOf,
   shareFor,
+  withLocalTopic,
   withMoreQueues,
   withShare,
 } from './topic-entries.ts'
@@ -47,7 +53,7 @@ export class TopicChanges {
     this.#routes = routes
   }
 
-  /** @throws MqError invalidParameter if no group can take the queues */
+  /** Creates or updates topics in the catalogue. @throws MqError invalidParameter if no group can take the queues */
   async put(
     edits: readonly TopicEdit[],
     scope: ChangeScope | undefined,
@@ -72,9 +78,7 @@ export class TopicChanges {
     return [...groups]
   }
 
-  /**
-   * Deletes topics. Without a scope, groups that are down lose one only if the tool also deletes it at a NameServer.
-   */
+  /** Deletes topics. Without a scope, groups that are down keep a topic unless the tool deletes it at a NameServer. */
   async delete(
     names: readonly string[],
     scope: ChangeScope | undefined,
@@ -184,7 +188,7 @@ export class TopicChanges {
     const name = topic.config.topicName
     const pin = pinOf(draft, name, entry)
     const present = entry
-      ? placesOf(withPartitionNumbers(entry, entry, hasFixedNumbersAt(draft, name, entry)))
+      ? partitionLocationsOf(withPartitionNumbers(entry, entry, hasFixedNumbersAt(draft, name, entry)))
       : []
     if (entry && !present.every((place) => hasQueue(entry, place)))
       throw new MqError(
@@ -195,7 +199,8 @@ export class TopicChanges {
     if (addedCount <= 0 || addedCount !== (layout.assigned?.length ?? addedCount))
       throw new MqError('invalidParameter', `topic ${name} has ${present.length} partitions by now`)
     const having = present.map(({ group }) => group)
-    const groups = layout.assigned ?? evenGroups(this.#candidates(name, layout, having), having, addedCount)
+    const groups =
+      layout.assigned ?? evenGroups(this.#groupsForPartitions(name, layout, having), having, addedCount)
     const config = { ...topic.config, readQueueNums: 0, writeQueueNums: 0 }
     let next = this.withMoreGroups(draft, entry, { ...topic, config }, [...new Set(groups)])
     const places = [...present]
@@ -204,16 +209,20 @@ export class TopicChanges {
       places.push({ group, queueId: queueCountOf(share) })
       next = withShare(next, withMoreQueues(share, 1))
     }
-    draft.set(TOPICS, name, withPlaces(next, places))
+    draft.set(TOPICS, name, withPartitionList(next, places))
     if (!pin) draft.set(PINS, name, { id: next.id, hasWholeBatches: layout.hasWholeBatches })
     return next.shares
   }
 
   /**
-   * Returns the groups for new partitions. If none takes topics, an existing topic grows where it is, and a new one is
-   * refused later.
+   * Returns the broker groups for new partitions. If none accepts topics, an existing topic grows on its current
+   * groups, and a new one is refused later.
    */
-  #candidates(name: string, { groups }: PartitionLayout, having: readonly string[]): readonly string[] {
+  #groupsForPartitions(
+    name: string,
+    { groups }: PartitionLayout,
+    having: readonly string[],
+  ): readonly string[] {
     const ranked = rankedGroups(name, this.#broker.catalogue.all(GROUPS)).filter((each) =>
       groups.includes(each),
     )
@@ -231,7 +240,12 @@ export class TopicChanges {
     const present = this.#view.stateIn(name, entry)
     const topic = withSingleRetentionTime(next(present), present)
     if (layout) return this.addPartitions(draft, entry, topic, layout)
-    const grown = this.withMoreGroups(draft, entry, topic, this.#targets(name, entry === undefined, scope))
+    const grown = this.withMoreGroups(
+      draft,
+      entry,
+      topic,
+      this.#targetGroups(name, entry === undefined, scope),
+    )
     // Apply only what differs, so that groups keep their own queue counts when a tool sends back what it has read here.
     const [before, now] = [shareFor(own, present.config ?? topic.config), shareFor(own, topic.config)]
     const keys = (['read', 'write', 'perm'] as const).filter(
@@ -246,7 +260,7 @@ export class TopicChanges {
     return shares
   }
 
-  #targets(name: string, isNew: boolean, scope: ChangeScope | undefined): string[] {
+  #targetGroups(name: string, isNew: boolean, scope: ChangeScope | undefined): string[] {
     const { catalogue } = this.#broker
     if (scope === 'spread') return this.rankedGroupsFor(name)
     if (scope === 'cluster') return isNew ? this.rankedGroupsFor(name).slice(0, PLACED_GROUPS_MAX) : []
@@ -257,7 +271,9 @@ export class TopicChanges {
   /** Returns a topic's catalogue entry, merged with this group's local topic if the catalogue does not know that. */
   #entryIn(draft: CatalogueDraft, name: string): TopicEntry | undefined {
     const [entry, local] = [draft.get(TOPICS, name), this.#view.local(name)]
-    return local && local.id !== idAt(this.#broker.catalogue.group, entry) ? merged(entry, local) : entry
+    return local && local.id !== idAt(this.#broker.catalogue.group, entry)
+      ? withLocalTopic(entry, local)
+      : entry
   }
 }
 

@@ -16,7 +16,7 @@ import {
   type TopicSettings,
 } from '../../protocol/catalogue/topics.ts'
 import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
-import { placesOf, setTopic, withPartitionNumbers } from './numbering.ts'
+import { partitionLocationsOf, setTopic, withPartitionNumbers } from './numbering.ts'
 
 export function newTopicId({ clock, random }: Pick<Host, 'clock' | 'random'>, name: string): string {
   return idFrom(`${name} ${clock.nowMs()} ${random.bytes(16).toString('hex')}`)
@@ -37,7 +37,7 @@ export function shareFor(group: string, config: TopicConfig): Share {
   return { group, read: config.readQueueNums, write: config.writeQueueNums, perm: config.perm }
 }
 
-/** Returns a topic's config at one broker group. A group without queues gets those of the first share. */
+/** Returns a topic's config at one broker group. A group without queues gets the queue counts of the first group. */
 export function topicAt(group: string, name: string, entry: TopicEntry): NextTopic {
   const share = shareOf(entry, group) ?? (entry.shares[0] as Share)
   const config = topicConfig(name, {
@@ -58,7 +58,7 @@ export function idAt(group: string, entry: TopicEntry | undefined): string | und
   return entry && share && idOfShare(entry, share)
 }
 
-/** Replaces or adds a share. An added one needs a new id, because the group may have had the topic before. */
+/** Sets one group's queues of a topic. An added group needs a new topic id, as it may have had the topic before. */
 export function withShare(entry: TopicEntry, given: Share): TopicEntry {
   const share = given.id === entry.id ? { ...given, id: undefined } : given
   const index = entry.shares.findIndex(({ group }) => group === share.group)
@@ -66,11 +66,11 @@ export function withShare(entry: TopicEntry, given: Share): TopicEntry {
 }
 
 /** Adds a group's own topic to an entry, with its queues and its id. */
-export function merged(recorded: TopicEntry | undefined, local: TopicEntry): TopicEntry {
+export function withLocalTopic(recorded: TopicEntry | undefined, local: TopicEntry): TopicEntry {
   return recorded ? withShare(recorded, { ...(local.shares[0] as Share), id: local.id }) : local
 }
 
-/** Deletes a topic and its messages at some groups. The catalogue entry is deleted with its last share. */
+/** Deletes a topic and its messages at some groups. The catalogue entry is deleted when no group is left. */
 export function removeShares(draft: CatalogueDraft, name: string, groups: readonly string[]): void {
   const entry = draft.get(TOPICS, name)
   if (!entry) return
@@ -102,7 +102,7 @@ export function replaceShare(
   const others = entry.shares.filter((share) => share !== own)
   const rest = { ...entry, shares: others.length > 0 ? others : [{ ...own, ...heir }] }
   const isFixed = hasFixedNumbersAt(draft, name, entry)
-  const places = placesOf(withPartitionNumbers(entry, rest, isFixed))
+  const places = partitionLocationsOf(withPartitionNumbers(entry, rest, isFixed))
   const lostCount = places.filter((place) => !hasQueue(rest, place)).length
   const growing = rest.shares.filter((share) => isFixed(share.group))
   const shares = rest.shares.map((share) => {

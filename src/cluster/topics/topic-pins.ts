@@ -33,7 +33,7 @@ export class TopicPins {
     const { catalogue } = this.#broker
     const entry = catalogue.get(TOPICS, name)
     const known = pinOf(catalogue, name, entry)
-    if (entry && !covers(known, hasWholeBatches)) void this.#add(name, { id: entry.id, hasWholeBatches })
+    if (entry && !pinSuffices(known, hasWholeBatches)) void this.#add(name, { id: entry.id, hasWholeBatches })
   }
 
   assignPartitionNumbers(name: string): Promise<void> {
@@ -53,7 +53,7 @@ export class TopicPins {
     while (this.#pendingPins.size > 0 && catalogue.isJoined && !role.isSlave && !scope.isClosed) {
       const part = [...this.#pendingPins].slice(0, ITEMS_PER_CHANGE)
       try {
-        await catalogue.change((draft) => part.map(([name, pin]) => edit(draft, name, pin)), {
+        await catalogue.change((draft) => part.map(([name, pin]) => recordPin(draft, name, pin)), {
           reach: 'here',
         })
         for (const [name, pin] of part)
@@ -68,14 +68,14 @@ export class TopicPins {
   }
 }
 
-function covers(known: Pin | undefined, hasWholeBatches: boolean): boolean {
+function pinSuffices(known: Pin | undefined, hasWholeBatches: boolean): boolean {
   return known !== undefined && (known.hasWholeBatches || !hasWholeBatches)
 }
 
-function edit(draft: CatalogueDraft, name: string, pin: Pin | undefined): void {
+function recordPin(draft: CatalogueDraft, name: string, pin: Pin | undefined): void {
   const entry = draft.get(TOPICS, name)
   if (!entry) return
-  if (pin?.id === entry.id && !covers(pinOf(draft, name, entry), pin.hasWholeBatches))
+  if (pin?.id === entry.id && !pinSuffices(pinOf(draft, name, entry), pin.hasWholeBatches))
     draft.set(PINS, name, pin)
   // Do not renumber while a group is being removed: the removal gives its numbers to the new queues.
   const isInRemoval = entry.shares.some(({ group }) => !draft.get(GROUPS, group))

@@ -9,10 +9,10 @@ import {
   type TopicEntry,
   type TopicSettings,
 } from '../../protocol/catalogue/topics.ts'
-import { idAt, merged, topicAt } from './topic-entries.ts'
+import { idAt, topicAt, withLocalTopic } from './topic-entries.ts'
 import type { TopicView } from './topic-view.ts'
 
-/** Returns the catalogue section that writes this group's share of each topic into the broker's tables. */
+/** Returns the catalogue section that writes this group's queues of each topic into the broker's tables. */
 export function topicSection(broker: Broker, view: TopicView): CatalogueSection<TopicEntry> {
   const { catalogue, definitions, deletions, host, topics } = broker
   const { group } = catalogue
@@ -26,7 +26,7 @@ export function topicSection(broker: Broker, view: TopicView): CatalogueSection<
     placement: {
       isHere: (entry) => shareOf(entry, group) !== undefined,
       merge: (recorded, local, prevails) => ({
-        ...merged(recorded, local),
+        ...withLocalTopic(recorded, local),
         ...(prevails && settingsIn(local)),
       }),
     },

@@ -26,15 +26,15 @@ const TABLE_MS = 30_000
 /** Reads topics from this broker's copy of the catalogue, and from its tables. */
 export class TopicView {
   readonly #broker: Broker
-  #table: { readonly counter: number; readonly built: Promise<PagedTable<TopicConfig>> } | undefined
+  #cachedTable: { readonly counter: number; readonly built: Promise<PagedTable<TopicConfig>> } | undefined
 
   constructor(broker: Broker) {
     this.#broker = broker
   }
 
   /**
-   * Whether the catalogue manages a topic. Not stream topics, which follow their virtual host, nor static topics, whose
-   * tools change each broker in a fixed order.
+   * Whether the catalogue manages a topic. It excludes stream topics, which follow their virtual host, and static
+   * topics, whose tools change each broker in a fixed order.
    */
   covers(name: string): boolean {
     const { mappings, settings, topics } = this.#broker
@@ -97,12 +97,12 @@ export class TopicView {
   table(): Promise<PagedTable<TopicConfig>> {
     const { catalogue, scope, topics } = this.#broker
     const counter = topics.dataVersion.counter + catalogue.position.revision
-    if (!this.#table)
+    if (!this.#cachedTable)
       scope.after(TABLE_MS, () => {
-        this.#table = undefined
+        this.#cachedTable = undefined
       })
-    if (this.#table?.counter !== counter) this.#table = { counter, built: this.#build(counter) }
-    return this.#table.built
+    if (this.#cachedTable?.counter !== counter) this.#cachedTable = { counter, built: this.#build(counter) }
+    return this.#cachedTable.built
   }
 
   async #build(counter: number): Promise<PagedTable<TopicConfig>> {

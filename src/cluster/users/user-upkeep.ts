@@ -8,14 +8,14 @@ import type { CatalogueParticipant } from '../catalogue/participant.ts'
 
 const RETRY_MS = 1000
 
-/** Adds the users from this leader's settings to the catalogue, except names that it has ever had. */
-export function recordSeeds(participant: CatalogueParticipant, scope: Scope): void {
+/** Adds the users from this leader's settings to the catalogue, except names that the catalogue has ever had. */
+export function recordConfiguredUsers(participant: CatalogueParticipant, scope: Scope): void {
   const { catalogue, host } = participant.broker
   const { directory } = participant.membership
   const isKnown = (name: string): boolean => catalogue.table.log.entry(USERS.name, name) !== undefined
   const record = (names: readonly string[]): void => {
     const unknown = names.filter((name) => !isKnown(name))
-    void editEach(participant, scope, unknown, (draft, name) => recordSeed(directory, draft, name))
+    void editEach(participant, scope, unknown, (draft, name) => recordConfiguredUser(directory, draft, name))
   }
   directory.onSeed = (names) => {
     const user = names.find(isKnown)
@@ -29,7 +29,7 @@ export function recordSeeds(participant: CatalogueParticipant, scope: Scope): vo
   record([...directory.seeds.keys()])
 }
 
-function recordSeed(directory: UserDirectory, draft: CatalogueDraft, name: string): void {
+function recordConfiguredUser(directory: UserDirectory, draft: CatalogueDraft, name: string): void {
   if (draft.revisionOf(USERS, name) > 0) return
   const edit = directory.seeds.get(name)
   const entry = directory.entries.get(name) ?? (edit && directory.entryAfterEdit(name, undefined, edit))
@@ -39,20 +39,20 @@ function recordSeed(directory: UserDirectory, draft: CatalogueDraft, name: strin
 }
 
 /** Re-encrypts the users' secrets at the catalogue keeper, after the inner credentials have changed. */
-export function resealUsers(participant: CatalogueParticipant, scope: Scope): void {
+export function reencryptUsers(participant: CatalogueParticipant, scope: Scope): void {
   const { directory } = participant.membership
   const outdated = directory.tables.users
     .list()
-    .filter(({ origin }) => origin && !directory.seal.isCurrent(origin))
+    .filter(({ origin }) => origin && !directory.seal.usesCurrentKey(origin))
   void editEach(
     participant,
     scope,
     outdated.map(({ username }) => username),
-    (draft, name) => reseal(directory, draft, name),
+    (draft, name) => reencryptSecret(directory, draft, name),
   )
 }
 
-function reseal(directory: UserDirectory, draft: CatalogueDraft, name: string): void {
+function reencryptSecret(directory: UserDirectory, draft: CatalogueDraft, name: string): void {
   const entry = directory.entryAfterEdit(name, draft.get(USERS, name), () => undefined)
   if (entry) draft.set(USERS, name, entry)
 }

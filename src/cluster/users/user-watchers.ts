@@ -39,9 +39,7 @@ export class UserWatchers {
     this.#client = new RemotingClient({ ...host, turn, signer, dispatcher, direct })
   }
 
-  /**
-   * Whether any catalogue is caught up. That is enough: the users of the others are removed until they catch up too.
-   */
+  /** Whether any cluster's catalogue is caught up. Other clusters' users are removed until theirs catch up too. */
   get isCaughtUp(): boolean {
     return this.view.clusterIds.length > 0
   }
@@ -51,7 +49,7 @@ export class UserWatchers {
       if (clusterNames.includes(clusterName)) continue
       watcher.stop()
       this.#watchers.delete(clusterName)
-      this.view.leave()
+      this.view.leaveCatalogue()
       this.#update()
     }
     for (const clusterName of clusterNames.filter((name) => !this.#watchers.has(name))) {

@@ -16,7 +16,7 @@ export interface LoginAuthenticator {
    * @throws HttpError if that cannot be determined now
    */
   isRight(credentials: Credentials, address: string): boolean | Promise<boolean>
-  /** Synchronously rechecks credentials that `isRight` has accepted before. */
+  /** Whether credentials that were accepted at login are still valid. It does not wait for a server. */
   isStillRight(credentials: Credentials, address: string): boolean
 }
 

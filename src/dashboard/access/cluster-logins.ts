@@ -46,7 +46,7 @@ export class ClusterLogins {
     return firstAcceptance((await this.#authServers()).map((server) => isAccepted(client, server)))
   }
 
-  /** Returns the servers that refuse unsigned requests, from a short-lived cache. */
+  /** Returns the servers that require authentication, from a short-lived cache. */
   #authServers(): Promise<string[]> {
     if (this.#cachedAuthServers && this.#clock.monoMs() < this.#cachedAuthServers.untilMs)
       return this.#cachedAuthServers.guarded

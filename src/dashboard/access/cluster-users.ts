@@ -30,7 +30,7 @@ export class ClusterUsers implements LoginAuthenticator {
   readonly #isInsecureOpen: boolean
   /** The latest result per credentials object. A WeakMap, so that no secret outlives its session. */
   readonly #checks = new WeakMap<Credentials, { isRight: boolean; nextMs: number }>()
-  /** Once true, this stays true, because a cluster whose brokers are down looks like one without users. */
+  /** Whether the cluster has users. Never resets, as a cluster whose brokers are down looks like one without users. */
   #hasUsers: boolean
 
   constructor(host: Pick<Host, 'clock' | 'log'>, start: ClusterUsersOptions, cluster: ClusterAuthQueries) {

@@ -20,7 +20,7 @@ const KNOWN_LOGINS_MAX = 1024
 /** The recent login failures of an address or user, stored as the time at which the last one expires. */
 interface FailureRecord {
   untilMs: number
-  /** One promise per login attempt in progress. `untilMs` already counts these attempts as failures. */
+  /** One promise per login attempt in progress. The record's expiry time already counts these attempts as failures. */
   readonly running: Set<Promise<void>>
 }
 

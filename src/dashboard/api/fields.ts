@@ -18,7 +18,7 @@ type FieldSchemaFactory = (description?: string) => Schema
 export const text: FieldSchemaFactory = (description) => ({ type: 'string', description })
 export const count: FieldSchemaFactory = (description) => ({ type: 'integer', description })
 export const decimal: FieldSchemaFactory = (description) => ({ type: 'number', description })
-export const yesOrNo: FieldSchemaFactory = (description) => ({ type: 'boolean', description })
+export const booleanField: FieldSchemaFactory = (description) => ({ type: 'boolean', description })
 export const texts: FieldSchemaFactory = (description) => listOf(text(), description)
 
 export function listOf(items: Schema, description?: string): Schema {
@@ -45,7 +45,7 @@ export function undescribedFields(field: FieldSchemaFactory, ...names: readonly 
 }
 
 /** Returns the schemas of a timestamp's three fields (local, ISO, milliseconds), as `timeCells` creates them. */
-export function time(name: string, about: string): Fields {
+export function timeFields(name: string, about: string): Fields {
   return {
     [name]: text(`${about}, in the time zone of the server. Empty if there is none`),
     [`${name}Iso`]: { type: ['string', 'null'], description: `${name} in ISO 8601, with its zone` },

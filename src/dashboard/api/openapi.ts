@@ -77,7 +77,7 @@ function schemaNameOf(offer: ApiVerb, base: 'Result' | 'Line'): string {
   return operationIdOf(offer).replace(/^./, (letter) => letter.toUpperCase()) + base
 }
 
-/** Returns the schemas of the result fields that are specific to one command. */
+/** Returns the schemas of the result fields that only this command has, such as its rows. */
 export function ownFieldsOf({ record, rows, ...offer }: ApiVerb): Fields {
   const present = offer.present?.offer.rows
   const about = text('of a preview: what the rows show, or why there are none')

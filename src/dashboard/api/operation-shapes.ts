@@ -1,4 +1,4 @@
-import { count, listOf, objectOf, text, time, yesOrNo } from './fields.ts'
+import { booleanField, count, listOf, objectOf, text, timeFields } from './fields.ts'
 
 const commonListFields = { cluster: text(), problem: text() }
 const memberCounts = { members: count(), up: count('members that serve clients') }
@@ -13,7 +13,7 @@ export const operationShapes = {
     steps: listOf(text('a step, for people')),
     notes: listOf(text('what else to know or do')),
     state,
-    isMissing: yesOrNo('there was nothing to delete'),
+    isMissing: booleanField('there was nothing to delete'),
   }),
   BrokerGroup: objectOf({
     ...commonListFields,
@@ -22,15 +22,15 @@ export const operationShapes = {
     ...{
       leader: text('its address'),
       machine: text('of the leader'),
-      isKeeper: yesOrNo(),
-      takesTopics: yesOrNo(),
+      isKeeper: booleanField(),
+      takesTopics: booleanField(),
       slots: count('its coordinator slots, of 1,024. Absent outside a Kafka cluster'),
     },
   }),
   BrokerGroupMember: objectOf({
     ...commonListFields,
     ...{ broker: text(), member: text('none for a master'), machine: text(), address: text() },
-    ...{ health: text('up, waiting, down or unknown'), isLeader: yesOrNo(), applied },
+    ...{ health: text('up, waiting, down or unknown'), isLeader: booleanField(), applied },
   }),
   Machine: objectOf({
     ...commonListFields,
@@ -48,7 +48,7 @@ export const operationShapes = {
     ...{ id: count(), operation: text('its title'), type: text('its command, such as balance'), state },
     ...{ done: count('finished steps, while it runs'), steps: count('all steps, while it runs') },
     bytesLeft: count('an estimate of what it must still copy'),
-    ...{ ...time('started', 'when it began'), ...time('ended', 'when it ended') },
+    ...{ ...timeFields('started', 'when it began'), ...timeFields('ended', 'when it ended') },
     waitsFor: listOf(text('a sentence')),
   }),
 }

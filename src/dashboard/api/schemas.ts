@@ -1,5 +1,5 @@
 import { statuses } from '../http-error.ts'
-import { count, text, texts, yesOrNo } from './fields.ts'
+import { booleanField, count, text, texts } from './fields.ts'
 
 const result = {
   columns: texts('the fields of the rows that the command line shows'),
@@ -50,10 +50,10 @@ export const schemas = {
     type: 'object',
     properties: {
       user: { type: ['string', 'null'] },
-      needsLogin: yesOrNo('whether users exist'),
-      isLoggedIn: yesOrNo('whether the cookie belongs to a session'),
+      needsLogin: booleanField('whether users exist'),
+      isLoggedIn: booleanField('whether the cookie belongs to a session'),
       loginProblem: text('why no login is possible on this connection'),
-      isReadOnly: yesOrNo('whether changes are refused'),
+      isReadOnly: booleanField('whether changes are refused'),
       version: text('the version of TernMQ'),
       namesrv: texts('the NameServers. Empty before a login that is needed'),
       idleMinutes: count('idle time after which a session ends'),

@@ -1,5 +1,6 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
 import {
+  booleanField,
   count,
   decimal,
   type Fields,
@@ -9,9 +10,8 @@ import {
   type Schema,
   text,
   texts,
-  time,
+  timeFields,
   undescribedFields,
-  yesOrNo,
 } from './fields.ts'
 import { operationShapes } from './operation-shapes.ts'
 
@@ -38,22 +38,22 @@ const dropped = objectOf({
   half: count('open and parked transactions'),
   held: count('popped and not acknowledged'),
   retries: count('unread retries, and those that wait for their delay'),
-  isPartial: yesOrNo('whether there can be more'),
+  isPartial: booleanField('whether there can be more'),
 })
-const stored = time('stored', 'when the broker stored it')
-const lastStored = time('lastStored', 'when the newest message was stored')
+const stored = timeFields('stored', 'when the broker stored it')
+const lastStored = timeFields('lastStored', 'when the newest message was stored')
 const queue = { broker: text(), queue: count() }
 const client = { ...undescribedFields(text, 'client', 'address', 'language', 'version'), protocol }
-const brokerPlace = { ...undescribedFields(text, 'cluster', 'broker', 'address'), id: brokerId }
+const brokerIdentityFields = { ...undescribedFields(text, 'cluster', 'broker', 'address'), id: brokerId }
 const changedBrokers = {
   brokers: count('brokers that were changed'),
-  isMissing: yesOrNo('a deletion with ifExists found nothing to delete'),
+  isMissing: booleanField('a deletion with ifExists found nothing to delete'),
 }
 const setting = {
   ...undescribedFields(text, 'name', 'value'),
   effect: text('none, if the server does not use it'),
 }
-const pending = { ...undescribedFields(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
+const pendingMessageFields = { ...undescribedFields(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
 const groupRates = { clients: count(), topics: count(), tps: decimal('messages consumed per second') }
 
 const display: Schema = {
@@ -78,12 +78,12 @@ const messageShapes = {
     display,
     ...undescribedFields(text, 'topic', 'tag'),
     ...{ ...queue, offset: count('in its queue'), id, offsetId, keys, keyList: texts() },
-    ...{ ...stored, ...time('born', 'when the producer sent it') },
+    ...{ ...stored, ...timeFields('born', 'when the producer sent it') },
     body: text('decompressed, and read as UTF-8'),
     bodyBase64: text('the bytes of a body that is not text'),
     decodedBody: ref('Decoded'),
     decodedKey: ref('Decoded'),
-    isBodyNull: yesOrNo('a Kafka producer has sent null, not an empty value'),
+    isBodyNull: booleanField('a Kafka producer has sent null, not an empty value'),
     keyBase64: text('the key of a Kafka record that has headerList'),
     headerList: listOf(
       objectOf({
@@ -93,9 +93,9 @@ const messageShapes = {
       }),
       'all headers of a Kafka record that keys, propertyMap and body cannot express',
     ),
-    isBodyCut: yesOrNo('message at returns the whole body'),
+    isBodyCut: booleanField('message at returns the whole body'),
     bodyBytes: count('size of the whole body, if it is cut'),
-    isBodyCompressed: yesOrNo('in an export: bodyBase64 is as stored, since it cannot be decompressed'),
+    isBodyCompressed: booleanField('in an export: bodyBase64 is as stored, since it cannot be decompressed'),
     propertyMap: { type: 'object', additionalProperties: text() },
     properties: text('name=value, separated by spaces'),
     bornHost: text('address of the producer'),
@@ -126,7 +126,7 @@ const messageShapes = {
   }),
   TraceEvent: objectOf({
     display,
-    ...{ ...time('time', 'when it happened'), ...undescribedFields(text, 'group', 'topic'), id },
+    ...{ ...timeFields('time', 'when it happened'), ...undescribedFields(text, 'group', 'topic'), id },
     what: text('begins with sent, handler started or handler ended'),
     client: text('its address'),
     costMs: count('duration'),
@@ -137,7 +137,7 @@ const messageShapes = {
       origin: text('the topic that it was first sent to'),
       cause: text('exhausted, rejected, unacknowledged, ordered, tooLarge, denied or unknown'),
       reason: text('the error of its consumer, if that has given one'),
-      isRedriven: yesOrNo('whether it was sent again'),
+      isRedriven: booleanField('whether it was sent again'),
       error: text('of a redrive: why it could not be sent'),
     },
     'Message',
@@ -149,15 +149,24 @@ const messageShapes = {
     skipped: count('sent by an earlier call'),
     failed: count(),
   }),
-  Delay: objectOf({ display, ...pending, kind: delayKind, ...time('due', 'when it is delivered') }),
+  Delay: objectOf({
+    display,
+    ...pendingMessageFields,
+    kind: delayKind,
+    ...timeFields('due', 'when it is delivered'),
+  }),
   DelayCount: objectOf({
     display,
     ...{ broker: text(), kind: delayKind, topic: text('of timers'), level: count('the delay level') },
-    ...{ pending: count('messages'), ...time('nextDue', 'when the next one is delivered') },
+    ...{ pending: count('messages'), ...timeFields('nextDue', 'when the next one is delivered') },
   }),
   PendingTransaction: objectOf({
     display,
-    ...{ ...pending, group: text('of the producer, or the Kafka transactional id'), ageSeconds: count() },
+    ...{
+      ...pendingMessageFields,
+      group: text('of the producer, or the Kafka transactional id'),
+      ageSeconds: count(),
+    },
     kind: text('rocketmq: a message. kafka: a transaction in one queue, without id, tag and keys'),
     ...{
       queue: count('of Kafka'),
@@ -171,7 +180,7 @@ const messageShapes = {
   ResumedTransaction: objectOf({ id: offsetId }),
 }
 
-const storage = {
+const storageSizeFields = {
   sizeBytes: count('of its messages, on one replica of each broker'),
   localBytes: count('with tiered storage: the part of sizeBytes on disks'),
   remoteBytes: count('with tiered storage: the part of sizeBytes that only a bucket has'),
@@ -179,8 +188,8 @@ const storage = {
   retention: text('for people. The other fields about it are left out if the brokers differ'),
   retentionMs: count('how long messages are kept; -1 without a limit'),
   retentionBytes: count('how much each queue keeps; left out without a limit'),
-  isCompacted: yesOrNo('whether older records of a key are deleted'),
-  hasOwnRetention: yesOrNo(
+  isCompacted: booleanField('whether older records of a key are deleted'),
+  hasOwnRetention: booleanField(
     'whether a setting of the topic decides, so that a full disk deletes nothing early',
   ),
 }
@@ -188,21 +197,26 @@ const storage = {
 const topicShapes = {
   ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes, pending: dropped }),
   PurgedTopic: objectOf({
-    isMissing: yesOrNo('with ifExists: there is no such topic'),
+    isMissing: booleanField('with ifExists: there is no such topic'),
     messages: count('deleted offsets, also those of compacted records'),
   }),
   ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
-  TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces'), ...storage }),
+  TopicName: objectOf({
+    display,
+    topic: text(),
+    groups: text('names, separated by spaces'),
+    ...storageSizeFields,
+  }),
   TopicSummary: objectOf({
     display,
-    ...storage,
+    ...storageSizeFields,
     ...{ topic: text(), perm, brokers: brokerNames, messages: count('stored now'), ...lastStored },
     type: text('NORMAL, FIFO, DELAY, TRANSACTION, MIXED, UNSPECIFIED, RETRY, DLQ or SYSTEM'),
     queues: count('on all brokers'),
     readQueues: count('per broker'),
     writeQueues: count('per broker'),
-    isOrdered: yesOrNo('whether clients use a fixed list of queues'),
-    isStatic: yesOrNo('whether its queues keep their numbers when they move to another broker'),
+    isOrdered: booleanField('whether clients use a fixed list of queues'),
+    isStatic: booleanField('whether its queues keep their numbers when they move to another broker'),
     inPerSecond: decimal('messages'),
     groups: count('groups that consume it'),
     lag: count('unread messages of the group that has most'),
@@ -228,20 +242,24 @@ const groupShapes = {
   ChangedGroup: objectOf({ display, group: text(), ...changedBrokers, notes, pending: dropped }),
   GroupConfig: objectOf({
     broker: text(),
-    ...undescribedFields(yesOrNo, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
+    ...undescribedFields(booleanField, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
     retryQueueNums: count('queues of its retry topic'),
     retryMaxTimes: count('retries before a message becomes a dead letter'),
     brokerId: count('the replica that it reads from'),
     slowBrokerId: count('the replica that it reads from when it is far behind'),
-    notify: yesOrNo('whether members are notified when others join or leave'),
+    notify: booleanField('whether members are notified when others join or leave'),
   }),
-  GroupReadable: objectOf({ display, ...undescribedFields(text, 'group', 'topic'), readable: yesOrNo() }),
+  GroupReadable: objectOf({
+    display,
+    ...undescribedFields(text, 'group', 'topic'),
+    readable: booleanField(),
+  }),
   GroupLag: objectOf({ display, group: text(), lag, ...groupRates }),
   GroupProgress: objectOf(
     {
       ...{ topic: text('with a group, rows are about queues; without, about groups'), ...queue },
       ...{ committed, maxOffset, client: text('the member that consumes the queue') },
-      ...time('lastConsumed', 'when the last consumed message was stored'),
+      ...timeFields('lastConsumed', 'when the last consumed message was stored'),
     },
     'GroupLag',
   ),
@@ -258,8 +276,8 @@ const groupShapes = {
     deadLetters: count(),
     deadLettersOpen: count('dead letters that were not redriven'),
     topicList: listOf(objectOf({ topic: text(), lag, lagSeconds })),
-    ...undescribedFields(yesOrNo, 'isEnabled', 'isBroadcasting'),
-    hasContradiction: yesOrNo('whether its members contradict each other'),
+    ...undescribedFields(booleanField, 'isEnabled', 'isBroadcasting'),
+    hasContradiction: booleanField('whether its members contradict each other'),
   }),
   GroupQueue: objectOf({
     display,
@@ -270,10 +288,10 @@ const groupShapes = {
   GroupMember: objectOf({
     display,
     ...{ ...client, queues: count(), lag, lagSeconds, subscribed },
-    isPopping: yesOrNo('whether it pops, and so has no queues and no lag of its own'),
+    isPopping: booleanField('whether it pops, and so has no queues and no lag of its own'),
     inFlight: count('if it pops: the messages that it has received and not acknowledged'),
     inFlightSeconds: count('for how long it has had the oldest of them'),
-    isSlow: yesOrNo('whether it is much further behind than the others'),
+    isSlow: booleanField('whether it is much further behind than the others'),
     subscriptionList: listOf(objectOf(undescribedFields(text, 'topic', 'filter'))),
     contradictionList: texts('topics about which the members disagree'),
   }),
@@ -299,7 +317,7 @@ const groupShapes = {
   Client: objectOf({
     display,
     ...{ ...client, kind: text('producer or consumer'), group: text(), brokers: brokerNames },
-    ...time('lastHeartbeat', 'its last heartbeat'),
+    ...timeFields('lastHeartbeat', 'its last heartbeat'),
   }),
   RescuedQueue: objectOf({
     ...{ ...queue, from: count('the first offset'), to: count('the offset after the last') },
@@ -322,16 +340,16 @@ const groupShapes = {
       id: count('for offset undo'),
       queues: count(),
     },
-    ...{ kind: text('reset, clone or undo'), ...time('at', 'when it was made') },
+    ...{ kind: text('reset, clone or undo'), ...timeFields('at', 'when it was made') },
   }),
 }
 
 const brokerShapes = {
   Broker: objectOf({
-    ...{ ...brokerPlace, version: text(), error: text('why it has no figures') },
+    ...{ ...brokerIdentityFields, version: text(), error: text('why it has no figures') },
     ...{ inTps: decimal('messages stored per second'), outTps: decimal('messages delivered per second') },
     ...{ diskRatio: decimal('used part of the disk, 0 to 1'), active: text('isActive as a text') },
-    isActive: yesOrNo('whether it serves as a master'),
+    isActive: booleanField('whether it serves as a master'),
     ...undescribedFields(
       () => count('messages, with more'),
       'inYesterday',
@@ -341,7 +359,13 @@ const brokerShapes = {
     ),
   }),
   BrokerSummary: objectOf({
-    ...{ ...brokerPlace, member, role, isUp: yesOrNo(), ...undescribedFields(text, 'problem', 'version') },
+    ...{
+      ...brokerIdentityFields,
+      member,
+      role,
+      isUp: booleanField(),
+      ...undescribedFields(text, 'problem', 'version'),
+    },
     product: text('TernMQ or RocketMQ'),
     inPerSecond: decimal('messages. Left out for replicas, so that a sum counts each once'),
     outPerSecond: decimal('messages'),
@@ -359,12 +383,12 @@ const brokerShapes = {
     tierLagBytes: count('of the log that the bucket lacks. Left out for replicas'),
     tierBytes: count('of the history and the log copy in the bucket'),
     connections: count('connected clients'),
-    ...time('started', 'its start'),
+    ...timeFields('started', 'its start'),
   }),
   BrokerFigure: objectOf(undescribedFields(text, 'broker', 'name', 'value')),
   BrokerSetting: objectOf({
     ...{ broker: text(), ...setting },
-    isDynamic: yesOrNo('whether broker set can change it'),
+    isDynamic: booleanField('whether broker set can change it'),
   }),
   NamesrvSetting: objectOf({ namesrv: text('its address'), ...setting }),
   ChangedSetting: {
@@ -373,7 +397,7 @@ const brokerShapes = {
   },
   Replica: objectOf({
     ...{ ...undescribedFields(text, 'broker', 'address', 'problem'), id: brokerId, role, member },
-    ...{ processId: count(), isInSync: yesOrNo(), bytesPerSecond: decimal('rate of copying') },
+    ...{ processId: count(), isInSync: booleanField(), bytesPerSecond: decimal('rate of copying') },
     maxOffset: count('the end of its log, in bytes'),
     behind: count('bytes that it lacks'),
     version: text('the TernMQ version, or RocketMQ'),
@@ -388,7 +412,7 @@ const brokerShapes = {
   }),
   LeaderChange: objectOf({
     ...{
-      ...time('at', 'when it changed'),
+      ...timeFields('at', 'when it changed'),
       ...undescribedFields(text, 'broker', 'address'),
       term: count('of Raft'),
     },
@@ -396,7 +420,7 @@ const brokerShapes = {
     before: text('the previous leader'),
   }),
   HistoryStep: objectOf({
-    ...time('at', 'when the last sample of this step was taken'),
+    ...timeFields('at', 'when the last sample of this step was taken'),
     ...undescribedFields(decimal, 'inPerSecond', 'outPerSecond'),
     lag: count('unread messages at that time. Of a queue: ready and unacknowledged ones'),
     lagMax: count('the highest lag in this step'),
@@ -411,19 +435,22 @@ const brokerShapes = {
     diskFullAt: text('address of the broker with that disk'),
   }),
   Alert: objectOf({
-    ...time('since', 'when the problem was first seen'),
-    ...time('ended', 'when the alert has ended'),
+    ...timeFields('since', 'when the problem was first seen'),
+    ...timeFields('ended', 'when the alert has ended'),
     ...undescribedFields(text, 'kind', 'broker', 'brokerAddress', 'finding', 'unit'),
     ...undescribedFields(count, 'value', 'limit'),
     severity: text('critical or warning'),
     subject: text('the group, queue or broker'),
-    isSent: yesOrNo('whether the webhook has accepted it'),
+    isSent: booleanField('whether the webhook has accepted it'),
     command,
   }),
   Promotion: objectOf({ master: text('its address'), leader: member }),
   AuditEntry: objectOf({
     display,
-    ...{ ...time('at', 'the first of these requests'), lastMs: count('the last one, in ms since 1970') },
+    ...{
+      ...timeFields('at', 'the first of these requests'),
+      lastMs: count('the last one, in ms since 1970'),
+    },
     ...{
       ...undescribedFields(text, 'user', 'details', 'brokerAddress'),
       broker: text('its name, or NameServer'),
@@ -457,7 +484,7 @@ const brokerShapes = {
   }),
   Check: objectOf({
     display,
-    ...{ ok: text('yes, NO or skipped'), isOk: yesOrNo('false only for NO') },
+    ...{ ok: text('yes, NO or skipped'), isOk: booleanField('false only for NO') },
     ...{ what: text('what was checked'), finding: text(), todo: text('what to do about it') },
   }),
 }
@@ -467,7 +494,7 @@ const userShapes = {
   User: objectOf({
     ...undescribedFields(text, 'broker', 'user'),
     ...{ type: text('Normal or Super'), status: text('enable or disable') },
-    isHashed: yesOrNo('it has only password hashes, so only Kafka clients can use it'),
+    isHashed: booleanField('it has only password hashes, so only Kafka clients can use it'),
   }),
   Permission: objectOf({
     ...{ broker: text(), subject: text('User:name'), policy: text('Custom or Default') },
@@ -476,7 +503,7 @@ const userShapes = {
     from: text('source addresses, joined by commas. Empty: all'),
   }),
   PermissionTest: objectOf({
-    ...{ ...undescribedFields(text, 'broker', 'reason'), isAllowed: yesOrNo() },
+    ...{ ...undescribedFields(text, 'broker', 'reason'), isAllowed: booleanField() },
     ...{ policy: text('the one that decides'), sourceIp: text('the address that was tested') },
   }),
 }

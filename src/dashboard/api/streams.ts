@@ -99,7 +99,7 @@ export async function sendDownload(
   }
   try {
     const { columns, failure, record, rows, text } = await run({ onEvent, whenRead: () => out.whenRead() })
-    // Send a table even if it reports a failure: as with `doctor`, that only summarizes the rows.
+    // Send the rows even if the command reports a failure, because that failure only summarizes them.
     if (failure !== undefined && !rows) throw new HttpError('refused', failure)
     begin(columns?.length ? columns : undefined)
     for (const row of rows ?? (record && text === undefined ? [record] : [])) add(row)

@@ -51,7 +51,7 @@ export class ConnectionRouter implements Router {
     if (this.#pipes.isClosed) connection.destroy()
     else if (this.#leader !== 'self' || !slot.gateway || slot.gateway.holdReason)
       this.#addWaiting(connection, isRelayed)
-    // Wrap a relayed connection, or it would deliver its first bytes during `start`.
+    // Wrap a relayed connection, so that its first bytes do not arrive while the gateway is still calling `start`.
     else slot.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
   }
 
@@ -67,7 +67,7 @@ export class ConnectionRouter implements Router {
     for (const held of this.#waiting) this.#tryRoute(held)
   }
 
-  /** Closes all connections. The leader knows of this stop, and closes proxied ones after their last responses. */
+  /** Closes all connections. The Raft leader closes the proxied ones itself, after their last responses. */
   async close(): Promise<void> {
     const closed = this.#pipes.close((to) => to.drainsProxied === true && to.isHeard)
     for (const held of this.#waiting) this.#drop(held)

@@ -48,7 +48,7 @@ export class GatewaySlot {
     this.gateway = this.#factory?.(context)
   }
 
-  /** Creates a lazily loaded gateway now (see `PortState.ensureGateway`). Logs a failure instead of throwing. */
+  /** Creates a lazily loaded gateway now, and logs a failure. @param isAhead preload its code even without a role */
   async ensureGateway(isAhead = false): Promise<void> {
     if (this.gateway || (!this.#context && !isAhead)) return
     this.#loading ??= this.#createGateway()

@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/host.ts'
 
-/** Limits on logged names, because clients can invent any number of them, such as unknown options. */
+/** Limits the number and length of logged request names, because clients can invent any number of them. */
 const [NAMES_MAX, NAME_LENGTH_MAX] = [256, 120]
 
 /** Logs each kind of request that a gateway accepts but ignores, once per process start. */
@@ -16,7 +16,7 @@ export class IgnoredRequestLog {
    * @param request describes the ignored request, such as `the STOMP header transformation`
    * @param fields log fields that identify the first client that sent it
    */
-  note(request: string, fields: object = {}): void {
+  logOnce(request: string, fields: object = {}): void {
     const name = request.slice(0, NAME_LENGTH_MAX)
     if (this.#logged.has(name) || this.#logged.size >= NAMES_MAX) return
     this.#logged.add(name)

@@ -39,7 +39,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   leader: Leader
   report: ClientPorts['report'] = {}
   problem = (): string => ''
-  /** Settings of the ports that the supervisor opens once the catalogue reaches feature level `SPANNING_LEVEL`. */
+  /** Settings of the ports that stay closed until the catalogue reaches the feature level `SPANNING_LEVEL`. */
   laterPorts: Readonly<Record<string, number | string>> = {}
   readonly #parts: ListenersParts
   readonly #allPorts: readonly Port[]
@@ -87,7 +87,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     )
   }
 
-  /** Why a new leader's gateways are not ready. Undefined at a follower, which may wait for its leader's restart. */
+  /** Why a new leader's gateways cannot accept clients yet. Always undefined at a follower. */
   get holdReason(): string | undefined {
     if (this.#role !== 'leader' || this.#parts.host.clock.monoMs() >= this.#holdEndMs) return undefined
     return this.#otherPorts.map(({ gateway }) => gateway?.holdReason).find(Boolean)
@@ -118,7 +118,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     if (this.#otherPorts.some(({ endpoint }) => endpoint)) this.#eachSecond()
   }
 
-  /** Also listens on the ports of a broker that has left this machine. `ports` is keyed by port setting name. */
+  /** Also listens on the ports of a broker that has left this machine, for its clients. Keyed by setting name. */
   async listenAlso(ports: Readonly<Record<string, readonly NamedPort[]>>): Promise<void> {
     for (const port of this.#otherPorts) {
       await port.listenAlso(ports[port.protocol.listener.portSetting] ?? [])
@@ -165,7 +165,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     )
     this.#beginRole(this.#mainPort)
     if (this.#parts.isMember) return
-    // Start these ports now: `serve` runs only after registration, which an unresponsive NameServer delays.
+    // Give the proxied ports their role now, because `serve` can be delayed by an unresponsive NameServer.
     for (const port of this.#otherPorts) if (port.protocol.atFollower === 'proxy') this.#beginRole(port)
   }
 
@@ -209,7 +209,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   }
 
   async stop(): Promise<void> {
-    // A Raft member stops only with its process, and the main port's router drains that port.
+    // A Raft member stops only with its process, so also close its routers; the main port's router drains it.
     const ending = this.#parts.isMember
       ? [
           ...this.#otherPorts.map(({ slot }) => slot.drain()),
@@ -280,7 +280,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     for (const [port, barrier] of this.#portsWithRole) this.#beginRole(port, barrier)
   }
 
-  /** Ticks routers and gateways. Also detects a role change without restart: a waiting master becoming leader. */
+  /** Ticks routers and gateways, and detects when a waiting master becomes the leader without a restart. */
   readonly #eachSecond = (): void => {
     const { clock, tickClock = clock } = this.#parts.host
     this.#timer = tickClock.after(TICK_MS, this.#eachSecond)
@@ -303,7 +303,7 @@ function portReportOf(port: Port, broker: Broker): ClientPorts['report'][string]
   return {
     address: address ? endpointText(address) : '',
     directAddress: direct ? endpointText(direct) : '',
-    // With a catalogue, a machine's port can belong to a follower whose leader has no such port.
+    // With a catalogue, serve relayed clients even if this port is off, because only a follower may have it.
     get servesRelayed() {
       return port.isProxied && (broker.catalogue.isJoined ? port.canHaveGateway : port.isServed)
     },

@@ -63,7 +63,7 @@ export interface BrokerConfigPort {
   readonly trust?: PeerTrust | undefined
 }
 
-/** A module's admin requests. They arrive at the broker's main port, which first applies their `calls` entries. */
+/** A module's admin requests on the broker's main port. `calls` has their permission and audit rules. */
 export interface AdminRequests {
   readonly calls: readonly AdminCall[]
   /** Creates the request handlers for one broker, usually with `jsonHandlers`. */
@@ -74,7 +74,7 @@ export interface AdminRequests {
 
 export interface VisibleQueues {
   maySee(vhost: string, queue: string): boolean
-  /** Like `maySee`, for a queue that may have been deleted with its virtual host. */
+  /** Whether the user may see a queue's name, even if the queue's virtual host has been deleted. */
   maySeeDeleted(vhost: string, queue: string): boolean
 }
 

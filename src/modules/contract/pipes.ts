@@ -38,7 +38,7 @@ export class ProxyPipes<To> {
     this.#parts = { clock, turn, log: this.log, pool: budget.pool, limits: PEER_LIMITS, budget, resets }
   }
 
-  /** Counts a client against the connection budget, or closes it. If true, call `add` or `closeSoon` next. */
+  /** Admits a client to the connection budget, or closes it. An admitted one must go to `add` or `closeSoon`. */
   admit(client: Connection): boolean {
     const reason = this.#parts.budget.admit(client.remote.host)
     if (reason === undefined) return true
@@ -69,7 +69,7 @@ export class ProxyPipes<To> {
     if (isIdle) void this.#closeInSlices()
   }
 
-  /** @param drains whether a pipe's target closes the pipe itself, after its last responses */
+  /** Closes all pipes. @param drains whether a pipe's target closes it itself, after its last responses */
   async close(drains: (to: To) => boolean): Promise<void> {
     this.isClosed = true
     const isDrained = (): boolean => ![...this.#open.values()].some(drains)

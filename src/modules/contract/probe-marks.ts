@@ -1,14 +1,14 @@
 import type { Connection, ConnectionEvents } from '../../base/host.ts'
-import { MARK_BYTES } from '../../protocol/model/port-checks.ts'
+import { PROBE_ID_BYTES } from '../../protocol/model/port-checks.ts'
 import { WrappedConnection } from '../../transport/wrapped-connection.ts'
 
 const MARKS_MAX = 32
 
-/** The marks of the last probes from `ternmq doctor`. They prove that an address reaches this port. */
+/** The marks of the latest `ternmq doctor` probes. They prove that an address leads to this port. */
 export class ProbeMarks {
   readonly #marks: string[] = []
 
-  /** The marks, joined by spaces: the value of the runtime information field `PortChecks.marksKey`. */
+  /** The probe marks, joined by spaces, as shown in the broker's runtime information. */
   get text(): string {
     return this.#marks.join(' ')
   }
@@ -60,7 +60,7 @@ export class ProbeDetectingConnection extends WrappedConnection implements Conne
 
   #detectProbe(chunk: Buffer): void {
     const prefix = this.#prefix.toString('hex')
-    const digits = prefix.length + 2 * MARK_BYTES
+    const digits = prefix.length + 2 * PROBE_ID_BYTES
     const first = this.#firstBytesHex + chunk.toString('hex', 0, digits / 2)
     const isProbe = first.startsWith(prefix.slice(0, first.length))
     this.#firstBytesHex = isProbe && first.length < digits ? first : undefined

@@ -51,9 +51,9 @@ export interface ListenerSpec {
    * default if the port is set.
    */
   readonly modeSetting?: string
-  /** Additional ports with the same service, at fixed offsets from the first. They exist only if that is not 0. */
+  /** More ports for the same service, at fixed offsets from the first port. Absent if that is configured as 0. */
   readonly aliases?: readonly { readonly what: string; readonly distance: number }[]
-  /** Additional ports, each with its own setting. Any of them enables the protocol. Excludes `brokerDistance`. */
+  /** More ports, each with its own setting. Any of them enables the protocol. Not usable with `brokerDistance`. */
   readonly morePorts?: readonly Omit<NamedPort, 'port'>[]
   /** The conventional port, and the programs that probably hold it if it is in use. */
   readonly usual?: { readonly port: number; readonly holders: string }
@@ -61,7 +61,7 @@ export interface ListenerSpec {
   readonly defaultTls?: { readonly alpn: readonly string[] }
   /** Whether the protocol's settings force all clients to log in. It may then be exposed with authentication off. */
   requiresLogin?(values: ValuesOf<SettingTable>): boolean
-  /** Whether the gateway uses `Connection.tls`. Followers then forward the TLS details, so clients must send first. */
+  /** Whether the gateway reads the TLS details. Followers then forward them, so clients must send first. */
   readonly readsTls?: boolean
   /** Whether the gateway is loaded and created for its first client, instead of at the start. */
   readonly isLazy?: boolean
@@ -90,7 +90,7 @@ export interface NamedPort {
   readonly port: number
   /** Whether plain connections are closed, whatever `tlsServerMode` says. */
   readonly isTlsOnly?: boolean
-  /** Whether the port is for clients in the brokers' network, which get internal addresses. Needs the first port. */
+  /** Whether the port serves clients inside the brokers' network, which are given internal addresses. */
   readonly isDirect?: boolean
 }
 

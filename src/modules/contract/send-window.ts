@@ -5,10 +5,10 @@ import type { Broker } from '../../broker/broker.ts'
 import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
 import type { PeerConnection } from '../../transport/peer-connection.ts'
 
-/** Checks only the client's quota, because topic and group quotas do not apply to virtual-host queues. */
+/** The quota scopes for virtual-host queues: only the client's own quota applies, no topic or group quota. */
 export const CLIENT_QUOTA_ONLY = [{}] as const
 
-/** Unsent bytes that pause deliveries. Far below the limit that pauses reading, so acks and publishes still work. */
+/** Deliveries pause at this many unsent bytes. Reading pauses much later, so acks and publishes still work. */
 const UNSENT_BYTES_MAX = 256 * 1024
 
 /** Longest pause before a recheck: a quota may have been raised, or other connections may have freed memory. */
@@ -25,7 +25,7 @@ export interface WindowOwner {
 /** Backpressure: pauses a connection's deliveries while its socket is full, memory is low, or its quota is spent. */
 export class SendWindow {
   protected readonly owner: WindowOwner
-  /** `holding`: the connection has as many unacknowledged messages as the memory allows. */
+  /** The window's state. `holding`: paused because unacknowledged messages take all the memory allowed. */
   #state: 'open' | 'waiting' | 'holding' | 'closed' = 'open'
   #unackedCharge: ConnectionCharge | undefined
   /** Whether the memory budget has admitted the next message after a wait. */

@@ -58,8 +58,8 @@ export interface PortState {
   /** The gateway of the broker's current role, if it has been created. */
   readonly gateway: Gateway | undefined
   /**
-   * Creates a lazily loaded gateway without waiting for a client, if the current role has one.
-   * @param isAhead whether to preload its code for the next role otherwise
+   * Creates a lazily loaded gateway without waiting for a client.
+   * @param isAhead whether to preload the gateway's code even if the broker's current role needs none
    */
   ensureGateway(isAhead?: boolean): Promise<void>
 }
@@ -86,7 +86,7 @@ export interface Router {
   readonly awaitsResponses?: boolean
   /** @param isRelayed whether another Raft member has forwarded the connection */
   accept(connection: Connection, isRelayed: boolean): void
-  /** Called when the local broker becomes the leader, after the gateway's `AccessControl` got its commit barrier. */
+  /** Called when the local broker has become the leader, and its responses already wait for Raft commits. */
   becameLeader?(): void
   route(leader: Leader): void
   /** Retries waiting connections and requests. Called periodically, and when there is a new gateway. */

@@ -15,7 +15,7 @@ const AGE_MS_MAX = 300_000
 const TIMEOUT_MS = 3000
 export const CONCURRENT_REQUESTS_MAX = 16
 /** The size limit of a consumer's response, which is decoded in one turn. Enough for about 1,000 queues. */
-const ANSWER_BYTES_MAX = 512 * 1024
+const RESPONSE_BYTES_MAX = 512 * 1024
 
 interface Member {
   readonly group: string
@@ -90,7 +90,7 @@ export class ConsumerStatuses {
     try {
       const body = await channel.runningInfo?.(group, clientId, TIMEOUT_MS)
       if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
-      if (!body || body.length > ANSWER_BYTES_MAX) return undefined
+      if (!body || body.length > RESPONSE_BYTES_MAX) return undefined
       const byTopic = statusesFor(settings.brokerName, decodeConsumerRunningInfo(body))
       return { byTopic, monoMs: host.clock.monoMs() }
     } catch (error) {

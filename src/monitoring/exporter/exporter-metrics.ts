@@ -15,9 +15,7 @@ export const exporterMetrics: readonly Metric<ExporterScrape>[] = [
   ...runtimeMetrics,
 ]
 
-/**
- * Returns one scrape in rocketmq-exporter's format. As there, only masters have series, so sums count messages once.
- */
+/** Returns one scrape in rocketmq-exporter's format. Only masters report series, so that sums count messages once. */
 export function metricsOfExporter(broker: Broker, loop: EventLoopStats): Metric<undefined>[] {
   const scrape = new ExporterScrape(broker, loop)
   return scrape.isMaster ? boundTo(exporterMetrics, scrape) : []

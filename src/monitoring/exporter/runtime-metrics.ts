@@ -6,9 +6,9 @@ import type { ExporterScrape } from './exporter-scrape.ts'
 const LABELS = ['cluster', 'brokerIP', 'brokerHost', 'des', 'boottime', 'broker_version'] as const
 
 /** A metric's name suffix, the runtime info key that has its value, and its help text. */
-type Entry = readonly [name: string, key: string, help: string]
+type RuntimeMetricSpec = readonly [name: string, key: string, help: string]
 
-const SINGLE_VALUE_ENTRIES: readonly Entry[] = [
+const SINGLE_VALUE_ENTRIES: readonly RuntimeMetricSpec[] = [
   ['msg_put_total_today_now', 'msgPutTotalTodayNow', 'Messages stored since the start'],
   ['msg_puttotal_todaymorning', 'msgPutTotalTodayMorning', 'Messages stored until the last midnight'],
   [
@@ -59,7 +59,7 @@ const SINGLE_VALUE_ENTRIES: readonly Entry[] = [
 ]
 
 /** The runtime info entries that hold one rate for each window in `WINDOW_SECONDS`. */
-const RATE_ENTRIES: readonly Entry[] = [
+const RATE_ENTRIES: readonly RuntimeMetricSpec[] = [
   ['put_tps', 'putTps', 'Messages stored'],
   ['getfound_tps', 'getFoundTps', 'Pulls with messages'],
   ['getmiss_tps', 'getMissTps', 'Pulls without messages'],
@@ -93,7 +93,7 @@ export const runtimeMetrics: readonly Metric<ExporterScrape>[] = [
       ({ broker }) => broker.stats.putLatency.counts[index] ?? 0,
     ),
   ),
-  // Report the event loop lag for each pool: requests wait for the event loop here, and for a thread in RocketMQ.
+  // Report the event loop lag as the wait time of each RocketMQ thread pool, because TernMQ has no such pools.
   ...['send', 'pull', 'query'].map((pool) =>
     runtimeGauge(
       `${pool}_threadpoolqueue_headwait_timemills`,

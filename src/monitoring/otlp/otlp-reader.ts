@@ -95,8 +95,8 @@ class RequestBatcher {
   readonly #counters: Counters
   readonly #isDelta: boolean
   readonly #sharedLabels: Sample['labels']
-  /** The counters from the previous export that this export has not seen yet. */
-  readonly #missing: Set<string>
+  /** Keys of the previous export's counters that this export has not seen yet. */
+  readonly #unseenCounters: Set<string>
   readonly #counts = new Map<string, CounterValue>()
   #metrics: (SumMetricData | GaugeMetricData)[] = []
   #pointCount = 0
@@ -105,7 +105,7 @@ class RequestBatcher {
     this.#counters = counters
     this.#isDelta = isDelta
     this.#sharedLabels = shared
-    this.#missing = new Set(counters.accepted.keys())
+    this.#unseenCounters = new Set(counters.accepted.keys())
   }
 
   get isFull(): boolean {
@@ -123,7 +123,7 @@ class RequestBatcher {
     if (this.#isDelta && kind === 'counter') {
       const key = [descriptor.name, ...Object.values(labels)].join('\n')
       since = deltaBaseOf(this.#counters, key, now)
-      this.#missing.delete(key)
+      this.#unseenCounters.delete(key)
       this.#counts.set(key, now)
     }
     this.#pointsOf(descriptor, kind).push(pointOf(since, now, attributesOf(labels, this.#sharedLabels)))
@@ -141,7 +141,7 @@ class RequestBatcher {
 
   /** Frees the counters of deleted topics and groups. */
   forgetMissing(): void {
-    for (const key of this.#missing) this.#counters.accepted.delete(key)
+    for (const key of this.#unseenCounters) this.#counters.accepted.delete(key)
   }
 
   #pointsOf(descriptor: MetricDescriptor, kind: Metric<undefined>['kind']): DataPoint<number>[] {
@@ -161,7 +161,7 @@ class RequestBatcher {
   }
 }
 
-/** Returns the base value for a counter's delta: 0 if the counter fell, as its topic or group was recreated. */
+/** Returns the value that a counter's delta is based on; 0 if the counter fell, as after a topic was recreated. */
 function deltaBaseOf({ accepted, start }: Counters, key: string, now: CounterValue): CounterValue {
   const last = accepted.get(key) ?? start
   return last.value <= now.value ? last : { value: 0, atMs: last.atMs }

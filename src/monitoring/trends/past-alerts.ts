@@ -16,7 +16,7 @@ export class PastAlerts {
   }
 
   /** Records the open alerts, and marks those that are no longer open as ended at `nowMs`. */
-  note(open: readonly Alert[], nowMs: number): void {
+  recordOpenAlerts(open: readonly Alert[], nowMs: number): void {
     const current = new Map(open.slice(0, COUNT_MAX).map((alert) => [keyOf(alert), alert]))
     for (const [key, alert] of current) this.#alerts.set(key, alert)
     for (const [key, alert] of this.#alerts) {

@@ -5,7 +5,7 @@ import { SAMPLE_SECONDS_MIN } from './trend-settings.ts'
 /** The history's resolution level. A higher level has longer time steps, and so needs less memory and CPU. */
 export type ResolutionLevel = 0 | 1 | 2
 
-/** The step length in seconds, by time range and level. Each divides all longer ones, so that steps can be merged. */
+/** Time step of the history in seconds, by range and level. Each divides all longer ones, so steps can be merged. */
 const STEP_SECONDS: Readonly<Record<TrendRange, readonly [number, number, number]>> = {
   '15m': [SAMPLE_SECONDS_MIN, 30, 60],
   '1h': [30, 60, 300],

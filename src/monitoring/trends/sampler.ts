@@ -26,7 +26,7 @@ export class Sampler {
   readonly broker: Broker
   readonly #trendStore: TrendStore
   readonly #slices: ReportSlices
-  /** The incoming message counts at the previous sample, by counted object. A count of 0 has no entry. */
+  /** Incoming message counts at the previous sample, by the object that holds the counter. 0 has no entry. */
   readonly #previousInCounts = new WeakMap<object, number>()
   readonly #previousOutCounts = new WeakMap<object, number>()
   /** The index of the topic whose size is measured next. */
@@ -55,7 +55,7 @@ export class Sampler {
     const hasQueues = isServing && queues.isServing && queues.epoch === epoch
     const logBytes = store.confirmedEnd - store.log.minOffset
     const bytes = store.segments.local.reduce((sum, { layout }) => sum + layout.recordBytes, logBytes)
-    this.#trendStore.note(keyOf({ kind: 'broker' }), {
+    this.#trendStore.addValues(keyOf({ kind: 'broker' }), {
       inCount: inCount + queued.inCount,
       outCount: outCount + queued.outCount,
       lag: lag + queued.lag,
@@ -79,9 +79,9 @@ export class Sampler {
     let sizedQueues = 0
     for (let index = 0; index < all.length; index++) {
       const topic = all[index] as Topic
-      const sum = this.#sumWithoutGroups(topic)
+      const sum = this.#topicOnlyTotals(topic)
       for (const state of offsets.statesOf(topic.name)) {
-        this.#addConsumerGroup(topic, state, sum, sumIn(groups, state.group))
+        this.#addConsumerGroup(topic, state, sum, getOrCreateSum(groups, state.group))
         if (this.#slices.isDue(topic.readQueueNums)) await this.#slices.pause()
       }
       const key = keyOf({ kind: 'topic', name: topic.name })
@@ -94,7 +94,7 @@ export class Sampler {
     return groups
   }
 
-  #sumWithoutGroups(topic: Topic): Sum {
+  #topicOnlyTotals(topic: Topic): Sum {
     const inCount = counterDeltaOf(this.#previousInCounts, topic, topic.puts.count)
     const outCount = counterDeltaOf(
       this.#previousOutCounts,
@@ -117,7 +117,7 @@ export class Sampler {
     }
   }
 
-  /** The number of queues to measure for a topic. 0 for an unused topic, because measuring would open its queues. */
+  /** The number of queues whose size must be measured for a topic. 0 for an unused topic, whose queues stay closed. */
   #sizeCostOf({ isDeleted, queues: { queueCount } }: Topic, key: string): number {
     return isDeleted ? 0 : Math.max(queueCount, Number(this.#trendStore.all.has(key)))
   }
@@ -191,7 +191,7 @@ export class Sampler {
   /** Records one subject's values, and returns whether the time slice is used up. */
   #recordValues(key: string, figures: SampleValues): boolean {
     this.#workCount++
-    return this.#slices.isDue(this.#trendStore.note(key, figures) ? STEPS_PER_CLOCK_READ : 1)
+    return this.#slices.isDue(this.#trendStore.addValues(key, figures) ? STEPS_PER_CLOCK_READ : 1)
   }
 }
 
@@ -199,7 +199,7 @@ function emptySum(): Sum {
   return { inCount: 0, outCount: 0, lag: 0, bytes: undefined }
 }
 
-function sumIn(sums: Map<string, Sum>, name: string): Sum {
+function getOrCreateSum(sums: Map<string, Sum>, name: string): Sum {
   const sum = sums.get(name) ?? emptySum()
   sums.set(name, sum)
   return sum

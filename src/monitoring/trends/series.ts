@@ -28,7 +28,7 @@ export const INITIAL_POINT: Readonly<Point> = {
 const POINT_NUMBERS = 6
 const POINT_BYTES_MAX = 8 * POINT_NUMBERS
 
-/** Values are clamped to this, so that twice a value is still a safe integer. Some network disks report more. */
+/** Upper limit of a point's values, so that twice a value is a safe integer. Some network disks report larger sizes. */
 const NUMBER_MAX = 2 ** 52 - 1
 
 const EMPTY_BYTES = new Uint8Array(0)
@@ -73,7 +73,7 @@ export class Series {
     return this.#length + POINT_BYTES_MAX > this.#data.length
   }
 
-  /** The time of the last point. `lag` and `bytes` also refer to that point. */
+  /** Time of the series' last point, in seconds since 1970. */
   get at(): number {
     return this.#at
   }

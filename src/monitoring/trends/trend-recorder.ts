@@ -10,7 +10,7 @@ import { TrendStore } from './trend-store.ts'
 
 const SAVE_MS_MIN = 60_000
 
-/** The limit on the average write rate, which makes a large history save less often. */
+/** Limit on the average write rate of the history file, so that a large history is saved less often. */
 const SAVED_BYTES_PER_MS = 32
 
 /** If the clock is set back by less than this, sampling pauses until the clock has caught up. */
@@ -35,7 +35,7 @@ export class TrendRecorder {
   /** The last error of each action, kept so that only a changed error is logged as a warning. */
   readonly #errors = new Map<string, string>()
   #sampler: Sampler | undefined
-  /** The monotonic time of the last sample. `#savedMs` is monotonic too. */
+  /** Monotonic time of the last sample. */
   #sampledMs: number
   #savedMs: number
   #isChanged = false
@@ -78,7 +78,7 @@ export class TrendRecorder {
     const sampler = this.#sampler?.broker === broker ? this.#sampler : new Sampler(broker, trendStore)
     this.#sampler = sampler
     this.#isChanged = true
-    this.alerts.note([...broker.ownAlerts.open, ...broker.alerts.open], nowMs)
+    this.alerts.recordOpenAlerts([...broker.ownAlerts.open, ...broker.alerts.open], nowMs)
     await this.#runAndLogFailure('record', async () => {
       await this.#inSlices(trendStore.begin(at))
       const facts = await sampler.sample().catch((error: unknown) => {

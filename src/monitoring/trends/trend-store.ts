@@ -7,8 +7,8 @@ import { INITIAL_POINT, type Point, Series, UNKNOWN_BYTES } from './series.ts'
 /** The heap overhead of one series in V8, without its key and points (measured by bench/history.ts). */
 const SERIES_OVERHEAD_BYTES = 400
 
-/** The most topics and queues per sample for resolution levels 0 and 1. */
-const WORK_MAX = [10_000, 200_000] as const
+/** Workload limits (topics and queues read per sample) for resolution levels 0 and 1. More raises the level. */
+const WORKLOAD_MAX_BY_LEVEL = [10_000, 200_000] as const
 
 /**
  * The key of the series that describes the samples: `inCount` is the elapsed ms, `outCount` the ms as leader, `lag` the
@@ -91,7 +91,7 @@ export class TrendStore {
   }
 
   /**
-   * Begins a sample, which `note` and `finish` continue. Yields after each series.
+   * Begins a sample of all series. Yields after each series.
    * @param at seconds since 1970. Existing points from then on are dropped, as the clock was set back
    */
   *begin(at: number): Generator<void> {
@@ -112,7 +112,7 @@ export class TrendStore {
    * Adds a subject's values to the current sample.
    * @returns whether the series was rewritten, which takes some time
    */
-  note(key: string, { bytes: measured, inCount, lag, outCount }: SampleValues): boolean {
+  addValues(key: string, { bytes: measured, inCount, lag, outCount }: SampleValues): boolean {
     let series = this.#series.get(key)
     if (series) series.seenIn = this.#sampleNumber
     const before = series ?? INITIAL_POINT
@@ -128,7 +128,7 @@ export class TrendStore {
     }
     const { isFull } = series
     if (isFull) this.#downsample(series)
-    // An unchanged lag adds no points, but has lasted into this point's step, so it counts for the maximum.
+    // Include the previous lag in the maximum if it stayed unchanged, because then it has no newer point of its own.
     const lagMax = series.at < this.state.sampledAt ? Math.max(lag, series.lag) : lag
     series.add({ at: this.#sampleTime, inCount, outCount, lag, lagMax, bytes })
     return isFull
@@ -137,7 +137,7 @@ export class TrendStore {
   /** Ends a sample: drops the series of deleted subjects, and enforces the memory budget. Yields between series. */
   *finish({ diskBytes, diskUsedBytes, hasQueues, isLeading, spanMs, work }: SampleFacts): Generator<void> {
     const ms = Math.max(Math.round(spanMs), 1)
-    this.note(SAMPLES_SERIES_KEY, {
+    this.addValues(SAMPLES_SERIES_KEY, {
       inCount: ms,
       outCount: isLeading ? ms : 0,
       lag: diskUsedBytes,
@@ -164,12 +164,12 @@ export class TrendStore {
   }
 
   /**
-   * Adjusts the resolution level, and returns whether it rose. A level stays until its points expire, as shorter steps
-   * cannot show them.
+   * Adjusts the resolution level, and returns whether it became coarser. It becomes finer only after the coarse points
+   * have expired, because shorter steps cannot show them.
    */
   #adjustLevel(work: number): boolean {
     const { state } = this
-    const byWork = WORK_MAX.filter((max) => work > max).length
+    const byWork = WORKLOAD_MAX_BY_LEVEL.filter((max) => work > max).length
     if (state.level < 2 && (byWork > state.level || this.#sizeBytes > this.#bytesMax * 0.9)) {
       state.level = state.level === 0 ? 1 : 2
       state.neededAt = this.#sampleTime
@@ -189,7 +189,7 @@ export class TrendStore {
     if (isGone && !isPermanentSeries(key)) this.#drop(key, series)
   }
 
-  /** Drops the newest series, but leaves the store full, so that their subjects get no new series. */
+  /** Drops the newest series while memory exceeds 102 % of the budget. The store stays full, so none is re-added. */
   #dropNewest(): void {
     for (const [key, series] of [...this.#series].reverse())
       if (this.#sizeBytes > this.#bytesMax * 1.02 && !isPermanentSeries(key)) this.#drop(key, series)

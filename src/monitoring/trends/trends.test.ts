@@ -32,7 +32,8 @@ const total = (steps: readonly TrendStep[], field: 'inCount' | 'outCount' | 'led
 
 function sample(book: TrendStore, at: number, topics: Record<string, Partial<SampleValues>>, work = 0): void {
   Array.from(book.begin(at))
-  for (const [name, figures] of Object.entries(topics)) book.note(keyOf(topic(name)), { ...IDLE, ...figures })
+  for (const [name, figures] of Object.entries(topics))
+    book.addValues(keyOf(topic(name)), { ...IDLE, ...figures })
   Array.from(
     book.finish({ spanMs: 10_000, isLeading: true, hasQueues: true, diskUsedBytes: 1, diskBytes: 2, work }),
   )
@@ -65,7 +66,7 @@ describe('the series of a queue', () => {
     const [book, key] = [new TrendStore(1e6), keyOf({ kind: 'queue', vhost: '/', name: 'q' })]
     const kept = [true, false, true].map((hasQueues, index) => {
       Array.from(book.begin(START + 10 * index))
-      if (index === 0) book.note(key, { ...IDLE, lag: 5 })
+      if (index === 0) book.addValues(key, { ...IDLE, lag: 5 })
       Array.from(
         book.finish({ spanMs: 10_000, isLeading: true, hasQueues, diskUsedBytes: 1, diskBytes: 2, work: 0 }),
       )
@@ -173,8 +174,8 @@ describe('the file of trends', () => {
     const run = <Value>(work: Promise<Value>) => clock.advanceUntilSettled(work, 60_000)
     const saved = fileOn(disk)
     sample(saved.book, START, manyTopics(8000, { inCount: 1 }))
-    saved.alerts.note([ALERT], 10)
-    saved.alerts.note([], 20)
+    saved.alerts.recordOpenAlerts([ALERT], 10)
+    saved.alerts.recordOpenAlerts([], 20)
     await run(saved.file.save())
     const content = readFile(disk, PATH) as Buffer
     disk.capacityBytes = 1

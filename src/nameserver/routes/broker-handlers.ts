@@ -118,7 +118,7 @@ export function brokerHandlers(port: BrokerHandlerParts): HandlersByCode {
         ...(routes.kept.isIsolated(port.clock.monoMs()) && { [ISOLATED_FIELD]: 'true' }),
         ...(down.length > 0 && { [DOWN_GROUPS_FIELD]: down.join(' ') }),
       }
-      return direct.withListing(request, info.brokerAddrTable.keys(), { body, extFields })
+      return direct.withDirectAddresses(request, info.brokerAddrTable.keys(), { body, extFields })
     },
     [RequestCode.GET_BROKER_MEMBER_GROUP]: (request) => {
       const group = routes.memberGroup(request.text('clusterName'), request.text('brokerName'))
@@ -135,7 +135,7 @@ function handleRegisterRequest(
 ): Response | Promise<Response> {
   const registration = registrationOf(request, topics)
   const listed = (response: Response): Response =>
-    port.direct.withListing(request, [registration.brokerName], response)
+    port.direct.withDirectAddresses(request, [registration.brokerName], response)
   const response = handleRegistration(registration, port)
   return response instanceof Promise ? response.then(listed) : listed(response)
 }
@@ -175,8 +175,8 @@ function register(registration: RegisteredBroker, port: BrokerHandlerParts): Res
 }
 
 /**
- * Registers a broker, unless it was refused before. A refused broker has another store and must not
- * get the name while the other broker restarts.
+ * Registers a broker, unless it was refused this name before. Such a broker has a different store, and must not take
+ * the name while the name's owner restarts.
  */
 function registerUnlessRefused(
   registration: RegisteredBroker,

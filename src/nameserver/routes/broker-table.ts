@@ -10,7 +10,7 @@ import type { DirectAddress } from './direct-address.ts'
  */
 export const BROKER_TIMEOUT_MS = 120_000
 
-/** Limits of a `BrokerTable` (rule R20). */
+/** Limits on the number of brokers that a NameServer accepts. */
 export interface BrokerLimits {
   readonly brokersMax: number
   /** Brokers (master and slaves) per broker name. */
@@ -23,7 +23,7 @@ export const BROKER_LIMITS: BrokerLimits = { brokersMax: 4096, membersMax: 64 }
 /** One broker process (a master or slave) of a broker name, as of its last registration. */
 export interface BrokerMember {
   readonly brokerId: number
-  /** `host:port` */
+  /** The broker's `host:port` for clients. */
   readonly address: string
   /** Address from which its slaves replicate. */
   readonly haServerAddr: string
@@ -45,7 +45,7 @@ export interface BrokerMember {
   ledMs?: number | undefined
 }
 
-/** Whether this is a master that has registered all its topics. A negative counter means only a part. */
+/** Whether this is a master that has registered all its topics. A negative version counter marks a partial list. */
 export function hasAllTopics({ brokerId, dataVersion }: BrokerMember): boolean {
   return brokerId === MASTER_ID && dataVersion.counter >= 0
 }

@@ -1,5 +1,5 @@
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
-import { ENDS_FIELD, endsText } from '../../protocol/frame/broker-listing.ts'
+import { CONNECTION_ENDS_FIELD, connectionEndsText } from '../../protocol/frame/broker-listing.ts'
 import type { Request } from '../../protocol/frame/request.ts'
 import { checkAddress } from './name-limits.ts'
 
@@ -11,7 +11,7 @@ export interface DirectAddress {
 }
 
 /**
- * Reads a registration's direct address. Undefined if there is none, or it is loopback on another machine.
+ * Reads a broker's internal network address from its registration. Undefined if absent, or a remote loopback.
  * @throws MqError invalidParameter
  */
 export function directAddressOf(request: Request): DirectAddress | undefined {
@@ -20,14 +20,18 @@ export function directAddressOf(request: Request): DirectAddress | undefined {
   checkAddress(address)
   if (isLoopback(endpointOf(address).host))
     return isOnSameMachine(request) ? { address, place: 'machine' } : undefined
-  // Compare only the source address: a Kubernetes service rewrites the destination even within its network.
-  const hasOwnSource = request.optionalText(ENDS_FIELD)?.startsWith(`${request.peer.address} `) === true
+  // Detect NAT by the source address only: a Kubernetes service rewrites the destination even within its network.
+  const hasOwnSource =
+    request.optionalText(CONNECTION_ENDS_FIELD)?.startsWith(`${request.peer.address} `) === true
   return { address, place: hasOwnSource ? 'network' : 'elsewhere' }
 }
 
 /** Whether client and server see the same connection endpoints, so no NAT, port mapping or proxy is between. */
 export function isUnmapped(request: Request): boolean {
-  return request.optionalText(ENDS_FIELD) === endsText(request.peer.address, request.peer.local)
+  return (
+    request.optionalText(CONNECTION_ENDS_FIELD) ===
+    connectionEndsText(request.peer.address, request.peer.local)
+  )
 }
 
 /** Whether the client runs on this machine. Loopback is no proof: `kubectl port-forward` and Podman use it too. */

@@ -36,7 +36,7 @@ function routesWith(directAddr: string, from: Ends): DirectRoutes {
 }
 
 function listed(routes: DirectRoutes, from: Ends, fields?: Record<string, string>): string | undefined {
-  const { extFields } = routes.withListing(requestOf(from, fields), ['a'], {})
+  const { extFields } = routes.withDirectAddresses(requestOf(from, fields), ['a'], {})
   return decodeListing(extFields?.[LISTING_FIELD] ?? '')[0]?.direct
 }
 
@@ -77,7 +77,7 @@ describe('the direct address of a broker', () => {
     assert.equal(shown(['10.0.0.2:5', '10.0.0.1:9877']), 'mq:10911')
     assert.equal(shown(['10.0.0.2:5', '10.0.0.1:9876']), ADVERTISED)
     assert.equal(shown(['10.0.0.2:5', '10.0.0.1:9877', 'any']), ADVERTISED)
-    assert.deepEqual(routes.withListing(requestOf(['10.0.0.2:5', '10.0.0.1:9876']), ['a'], {}), {})
+    assert.deepEqual(routes.withDirectAddresses(requestOf(['10.0.0.2:5', '10.0.0.1:9876']), ['a'], {}), {})
   })
 
   it('is refused if it is no address', () => {

@@ -1,6 +1,6 @@
 import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
 import {
-  ENDS_FIELD,
+  CONNECTION_ENDS_FIELD,
   encodeListing,
   FROM_BROKER_FIELD,
   LISTING_FIELD,
@@ -11,11 +11,11 @@ import { type DirectAddress, isOnSameMachine, isUnmapped } from './direct-addres
 
 interface DirectRoutesParts {
   readonly membersOf: (brokerName: string) => Iterable<BrokerMember>
-  /** The port (`namesrvDirectPort`) whose clients get the direct addresses of brokers. 0 for none. */
+  /** The port (`namesrvDirectPort`) whose clients get the brokers' internal network addresses. 0 for none. */
   readonly directPort: number
 }
 
-/** Decides who gets the direct addresses of brokers (docs/operations/addresses.md). */
+/** Decides which clients get the brokers' internal network (direct) addresses (docs/operations/addresses.md). */
 export class DirectRoutes {
   readonly #parts: DirectRoutesParts
 
@@ -23,9 +23,9 @@ export class DirectRoutes {
     this.#parts = parts
   }
 
-  /** Adds a header with these brokers' direct addresses to a response, if a TernMQ broker or tool asked for it. */
-  withListing(request: Request, brokerNames: Iterable<string>, response: Response): Response {
-    if (request.optionalText(ENDS_FIELD) === undefined) return response
+  /** Adds a header with these brokers' internal addresses to a response, if a TernMQ broker or tool asked for it. */
+  withDirectAddresses(request: Request, brokerNames: Iterable<string>, response: Response): Response {
+    if (request.optionalText(CONNECTION_ENDS_FIELD) === undefined) return response
     const brokers = [...brokerNames]
       .flatMap((name) => [...this.#parts.membersOf(name)])
       .map(({ address, direct, startId }) => ({
@@ -36,9 +36,10 @@ export class DirectRoutes {
     return { ...response, extFields: { ...response.extFields, [LISTING_FIELD]: encodeListing(brokers) } }
   }
 
-  /** Returns a broker for a response body: with direct addresses at the direct port, unless the header has them. */
+  /** Returns a broker's data for a response. At the direct port it has internal addresses, unless a header does. */
   brokerDataFor(request: Request, broker: BrokerData): BrokerData {
-    if (!this.#isAtDirectPort(request) || request.optionalText(ENDS_FIELD) !== undefined) return broker
+    if (!this.#isAtDirectPort(request) || request.optionalText(CONNECTION_ENDS_FIELD) !== undefined)
+      return broker
     const members = [...this.#parts.membersOf(broker.brokerName)]
     const addresses = [...broker.brokerAddrs].map(([id, address]) => {
       const direct = members.find((member) => member.address === address)?.direct

@@ -15,7 +15,7 @@ export function admitToGroup(
 ): string[] | undefined {
   const addresses = Object.values(holder.members)
   if (raftGroup === undefined) {
-    // Members of version 0.2.0 report no group. Trust the holder's addresses only if a newer member updates them.
+    // 0.2.0 members report no Raft group, so check their address, but only if a newer member keeps the list current.
     const isGuarded = listed.some((member) => member.raftGroup === holder.id)
     const isJoining = brokerId !== MASTER_ID && topics.dataVersion.stateVersion === 0
     return isGuarded && !isJoining && !addresses.includes(brokerAddr) ? undefined : []

@@ -10,11 +10,11 @@ const LEADERLESS_MS = 5000
 
 export interface KeptGroup {
   readonly cluster: string
-  /** The cluster id of the group's catalogue. Empty without one; undefined for version 0.12.0. */
+  /** Cluster id of the group's catalogue. Empty if it has no catalogue; undefined if the group runs version 0.12.0. */
   readonly catalogue: string | undefined
 }
 
-/** The broker groups whose queues stay in producers' routes while they are leaderless or down, so keys do not move. */
+/** Broker groups whose queues stay in producers' routes while leaderless or down, so that keys keep their queues. */
 export class KeptGroups {
   /** Called when a group is added, changed or forgotten. */
   onChange: () => void = () => undefined
@@ -39,9 +39,14 @@ export class KeptGroups {
    * Records the group state that a member reported in a registration or heartbeat.
    * @throws MqError invalidParameter
    */
-  note(broker: Broker, member: BrokerMember, state: GroupState | undefined, isNew: boolean): void {
+  recordGroupState(
+    broker: Broker,
+    member: BrokerMember,
+    state: GroupState | undefined,
+    isNew: boolean,
+  ): void {
     const isMaster = member.brokerId === MASTER_ID
-    // Clear the time: a member that was downgraded to 0.12.0 would never renew it, and would look leaderless.
+    // Clear the time of the last known leader: a member downgraded to 0.12.0 never renews it, so looks leaderless.
     if (state?.hasLeader === undefined) member.ledMs = undefined
     if (!state) {
       // A Raft member of version 0.12.0 reports no state before it has joined, and must not count as a slave.
@@ -66,7 +71,7 @@ export class KeptGroups {
 
   #forgetRemoved(catalogue: string | undefined, listed: ReadonlySet<string>): void {
     for (const [name, group] of this.#groups) {
-      // Groups of version 0.12.0 report no catalogue, so assume that one that is down belonged to this catalogue.
+      // Groups of version 0.12.0 report no catalogue id. Assume that such a group, once down, was in this catalogue.
       const isOwn = group.catalogue === undefined ? !this.#brokers.get(name) : group.catalogue === catalogue
       if (isOwn && !listed.has(name)) this.forget(name)
     }
@@ -96,7 +101,7 @@ export class KeptGroups {
     return (master ?? led.sort((one, other) => (other.ledMs ?? 0) - (one.ledMs ?? 0))[0])?.address
   }
 
-  /** Whether several members of a group are registered and none has a leader, unless this NameServer may be at fault. */
+  /** Whether a group has several registered members but no leader. False at an isolated or the only NameServer. */
   isLeaderless(name: string, nowMs: number): boolean {
     const hasSeveral = this.#groups.has(name) && (this.#brokers.get(name)?.members.size ?? 0) > 1
     return hasSeveral && !this.sendAddressOf(name, nowMs) && !this.isOnlyNamesrv && !this.isIsolated(nowMs)

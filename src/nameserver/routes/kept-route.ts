@@ -41,7 +41,7 @@ export class KeptRoute {
    * Returns the route with real addresses. If a group has no master, `orderTopicConf` lists the writable queues. The
    * master of a leaderless group is left out, because one-way sends to it would be lost.
    */
-  listed(nowMs: number): TopicRouteData {
+  withRealAddresses(nowMs: number): TopicRouteData {
     const hung = new Set(
       this.#route.brokerDatas.flatMap(({ brokerName }) =>
         this.#groups.isLeaderless(brokerName, nowMs) ? brokerName : [],
@@ -66,7 +66,7 @@ export class KeptRoute {
    * Returns the route with a real or placeholder master for each group. The Go client ignores `orderTopicConf`, and the
    * Java client retries an asynchronous send at another broker only after a failed connection.
    */
-  withMasters(nowMs: number): TopicRouteData {
+  withPlaceholderMasters(nowMs: number): TopicRouteData {
     const groups = this.#groups
     const registered = (name: string): string | undefined => this.#masters.get(name)
     const heard = (name: string): string | undefined =>
@@ -75,7 +75,7 @@ export class KeptRoute {
       this.#route.queueDatas.some((each) => isWritable(each.perm) && masterOf(each.brokerName))
     // Fall back to the registered masters: one that cannot reach the only NameServer may still serve clients.
     const leadOf = groups.isOnlyNamesrv && !hasQueue(heard) ? registered : heard
-    // Use no placeholder if no queue is usable: no key can move then, and clients refetch the route at each send.
+    // Add no placeholder master if no queue is usable: no key can change queues then, and clients refetch the route.
     const isUsable = hasQueue(leadOf)
     const listed = new Map(this.#route.brokerDatas.map((broker) => [broker.brokerName, broker]))
     const brokerDatas = this.#queues.flatMap(({ brokerName, perm }): BrokerData | [] => {

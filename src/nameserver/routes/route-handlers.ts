@@ -58,14 +58,15 @@ export function routeHandlers(port: RouteHandlerParts, direct: DirectRoutes): Ha
   const withKept = (request: Request, topic: string, route: TopicRouteData): TopicRouteData => {
     const kept = new KeptRoute(route, routes.keptQueuesOf(topic), routes.kept)
     const nowMs = clock.monoMs()
-    // Send kept queues only on request: the TernMQ 0.12.0 client would choose them for sends without a key.
-    if (readsListedRoutes(request)) return request.boolean('acceptKeptQueues') ? kept.listed(nowMs) : route
-    const shown = kept.withMasters(nowMs)
-    // Hide placeholders from Java consumers: they ask any master for the group members, and wait 20 s on failure.
+    // Send the queues of down groups only on request: the 0.12.0 client would choose them for sends without a key.
+    if (readsListedRoutes(request))
+      return request.boolean('acceptKeptQueues') ? kept.withRealAddresses(nowMs) : route
+    const shown = kept.withPlaceholderMasters(nowMs)
+    // Hide placeholder masters from Java consumers, which ask any master for group members and wait 20 s on failure.
     const isJavaConsumer = request.language === Language.JAVA && consumers.has(request.peer)
     const isDead = ({ brokerAddrs }: BrokerData): boolean =>
       brokerAddrs.get(MASTER_ID) === UNREACHABLE_ADDRESS
-    return isJavaConsumer && shown.brokerDatas.some(isDead) ? kept.listed(nowMs) : shown
+    return isJavaConsumer && shown.brokerDatas.some(isDead) ? kept.withRealAddresses(nowMs) : shown
   }
   const respond = (request: Request): Response => {
     const topic = request.text('topic')
@@ -80,13 +81,13 @@ export function routeHandlers(port: RouteHandlerParts, direct: DirectRoutes): Ha
     const orderTopicConf = port.orderTopicConf(topic)
     const brokerDatas = route.brokerDatas.map((broker) => direct.brokerDataFor(request, broker))
     const whole = { ...route, brokerDatas, ...(orderTopicConf !== undefined && { orderTopicConf }) }
-    return direct.withListing(
+    return direct.withDirectAddresses(
       request,
       brokerDatas.map(({ brokerName }) => brokerName),
       { body: encodeTopicRouteData(whole, jsonDialectOf(request)), ...isolation },
     )
   }
-  // Hold back Go clients while isolated, because they try the next NameServer only if they get no response.
+  // While this NameServer is cut off from the cluster, delay Go clients: only a timeout makes them try the next one.
   const mustWait = (request: Request): boolean =>
     (port.isStarting() && !request.boolean(FROM_BROKER_FIELD)) ||
     (request.language === Language.GO && isIsolated())

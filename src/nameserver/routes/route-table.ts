@@ -58,7 +58,7 @@ const MEMBER_GROUP_TOPIC_PREFIX = 'rmq_sys_SYNC_BROKER_MEMBER_'
  * monotonic clock.
  */
 export class RouteTable {
-  /** Called when entries of removed brokers may be waiting for `sweep` to free them. */
+  /** Called when route entries of removed brokers may need to be freed by `sweep`. */
   onSweepNeeded: () => void = () => undefined
   /** Called when any topic's queues change, or the set of groups whose queues are kept while they are down. */
   onChange: () => void = () => undefined
@@ -105,7 +105,8 @@ export class RouteTable {
     }
     if (hasOtherId) broker?.members.delete(former.brokerId)
     if (brokerId === MASTER_ID)
-      for (const topic of registration.deletedTopics ?? []) this.#topics.deleteOf(topic, [brokerName])
+      for (const topic of registration.deletedTopics ?? [])
+        this.#topics.deleteFromBrokers(topic, [brokerName])
     return this.#acceptRegistration(registration, nowMs, former)
   }
 
@@ -172,7 +173,7 @@ export class RouteTable {
     const broker = this.#brokers.get(brokerName)
     const member = broker?.memberAt(address)
     if (member) member.seenMs = nowMs
-    if (broker && member && state) this.kept.note(broker, member, state, false)
+    if (broker && member && state) this.kept.recordGroupState(broker, member, state, false)
     return member !== undefined
   }
 
@@ -198,7 +199,7 @@ export class RouteTable {
     return this.#unregisterWhere((member) => member.peerId === peerId)
   }
 
-  /** Frees some entries of removed brokers. Returns whether none is left. */
+  /** Frees some of the route entries of removed brokers. Returns whether none is left. */
   sweep(): boolean {
     return this.#topics.sweep()
   }
@@ -332,7 +333,7 @@ export class RouteTable {
   /** Deletes a topic for the brokers of one cluster. */
   deleteTopicOfCluster(topic: string, clusterName: string): void {
     const kept = [...this.kept.all].flatMap(([name, { cluster }]) => (cluster === clusterName ? name : []))
-    this.#topics.deleteOf(topic, [...(this.#brokers.clusters().get(clusterName) ?? []), ...kept])
+    this.#topics.deleteFromBrokers(topic, [...(this.#brokers.clusters().get(clusterName) ?? []), ...kept])
   }
 
   #acceptRegistration(
@@ -355,7 +356,7 @@ export class RouteTable {
       address: copiedString(brokerAddr),
       haServerAddr: copiedString(registration.haServerAddr),
       ...optionalMemberFieldsOf(registration),
-      // Keep the previous version until the topics are stored: if they exceed a limit, the broker resends them.
+      // Keep the previous data version until the topics are stored, so that the broker resends refused topics.
       dataVersion: isSame ? before.dataVersion : NO_VERSION,
       lacksMessages: registration.lacksMessages ?? false,
       peerId: registration.peerId,
@@ -364,7 +365,7 @@ export class RouteTable {
       ledMs: former?.ledMs,
     }
     this.#brokers.putMember(broker, member)
-    this.kept.note(broker, member, registration.state, former === undefined)
+    this.kept.recordGroupState(broker, member, registration.state, former === undefined)
     const isChanged = !isSame || !isSameVersion(before.dataVersion, topics.dataVersion)
     const isSlave = brokerId !== MASTER_ID
     const isFirst = brokerId === broker.brokerIdMin

@@ -37,7 +37,7 @@ describe('TopicRoutes', () => {
         for (const topic of ['T', 'U', 'V']) table.delete(topic)
       },
       () => {
-        for (const topic of ['T', 'U', 'V']) table.deleteOf(topic, ['b', 'a', 'nobody'])
+        for (const topic of ['T', 'U', 'V']) table.deleteFromBrokers(topic, ['b', 'a', 'nobody'])
       },
       () => {
         table.retain('a', new Set())

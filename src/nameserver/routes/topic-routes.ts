@@ -7,7 +7,7 @@ import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { Permission } from '../../protocol/model/permission.ts'
 import { checkName, TOPIC_NAME_LENGTH_MAX } from './name-limits.ts'
 
-/** Limits of a `TopicRoutes` (rule R20). */
+/** Limits on the topic data that a NameServer accepts from brokers. */
 export interface TopicLimits {
   readonly topicsMax: number
   /** Number of pairs of a topic and a broker with queues of it. */
@@ -34,11 +34,11 @@ interface BrokerState {
   readonly brokerName: string
   topicCount: number
   isGone: boolean
-  /** Counts the broker-wide changes. Each `...FieldAt` field holds the number of the last change of its kind. */
+  /** Counts changes to all of a broker's topics. The `...At` fields hold the number of the last change of each kind. */
   changeCount: number
   wipedAt: number
   addedAt: number
-  /** Entries stored before this change number are only shown to producers. Those before `droppedAt` are deleted. */
+  /** Change number at which the broker went down. Older entries are shown only to producers. */
   keptAt: number
   droppedAt: number
 }
@@ -90,7 +90,7 @@ export class TopicRoutes {
     return live?.length ? live.map(effectiveQueuesOf) : undefined
   }
 
-  /** Returns a topic's queues at broker groups that are down (see `markKept`). */
+  /** Returns a topic's queues at broker groups that are down, which stay in producers' routes. */
   keptQueuesOf(topic: string): QueueData[] {
     return this.#find(topic)?.entries.flatMap((each) => (isLive(each) ? [] : effectiveQueuesOf(each))) ?? []
   }
@@ -108,7 +108,7 @@ export class TopicRoutes {
   }
 
   /**
-   * Removes the topics of a broker that `markKept` has marked.
+   * Removes the topics that were kept for a broker that is down.
    * @returns whether `sweep` must free their memory
    */
   dropKept(brokerName: string): boolean {
@@ -198,7 +198,7 @@ export class TopicRoutes {
   }
 
   /** Removes a topic from some brokers. */
-  deleteOf(topic: string, brokerNames: Iterable<string>): void {
+  deleteFromBrokers(topic: string, brokerNames: Iterable<string>): void {
     const names = new Set(brokerNames)
     this.#removeWhere(topic, ({ owner }) => names.has(owner.brokerName))
   }
@@ -220,7 +220,7 @@ export class TopicRoutes {
   }
 
   /**
-   * Frees some entries of removed brokers.
+   * Frees some of the topic entries of removed brokers.
    * @returns whether none is left
    */
   sweep(): boolean {
@@ -235,7 +235,8 @@ export class TopicRoutes {
   /** Removes a broker's topics except `topics`, all of which must already be stored for the broker. */
   retain(brokerName: string, topics: Pick<ReadonlySet<string>, 'has' | 'size'>): void {
     if (this.#brokerStates.get(brokerName)?.topicCount === topics.size) return
-    for (const topic of this.#topics.keys()) if (!topics.has(topic)) this.deleteOf(topic, [brokerName])
+    for (const topic of this.#topics.keys())
+      if (!topics.has(topic)) this.deleteFromBrokers(topic, [brokerName])
   }
 
   /**

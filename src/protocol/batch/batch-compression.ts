@@ -16,10 +16,10 @@ import type { BatchCompression } from './batch-layout.ts'
 const XERIAL_MAGIC = Buffer.from('\x82SNAPPY\0', 'latin1')
 const XERIAL_HEADER_BYTES = 16
 
-/** Each Snappy block counts as at least this size, the minimum of snappy-java, as each costs a library call. */
+/** Each Snappy block counts as at least this size toward the size limit, because each block costs a library call. */
 const BLOCK_BYTES_MIN = 1024
 
-/** The zstd window limit of streaming decoders, as in Kafka and node:zlib. The npm package has no limit. */
+/** Maximum zstd window size, as in Kafka and node:zlib. Checked here, because the npm zstd package has no limit. */
 const ZSTD_WINDOW_BYTES_MAX = 128 * 1024 * 1024
 
 /** Size of the reused output buffer. Larger batches get new memory. */
@@ -30,7 +30,7 @@ const REUSED_BYTES = 1024 * 1024
  * takes half of the time.
  */
 export class Inflater {
-  #memory: Buffer | undefined
+  #outputBuffer: Buffer | undefined
 
   /** Like `decompressRecords`, but the result is valid only until the next call. */
   inflate(compression: BatchCompression, bytes: Buffer, bytesMax: number): Buffer {
@@ -39,8 +39,8 @@ export class Inflater {
       if (compression === 'gzip') return gunzipSync(bytes, { maxOutputLength: bytesMax })
       if (compression === 'snappy' && isXerial(bytes)) return decompressXerial(bytes, bytesMax)
       const codec = requiredCodec(compression)
-      this.#memory ??= Buffer.allocUnsafeSlow(REUSED_BYTES)
-      const target = bytesMax < REUSED_BYTES ? this.#memory.subarray(0, bytesMax) : this.#memory
+      this.#outputBuffer ??= Buffer.allocUnsafeSlow(REUSED_BYTES)
+      const target = bytesMax < REUSED_BYTES ? this.#outputBuffer.subarray(0, bytesMax) : this.#outputBuffer
       const size = codec.decompressInto?.(bytes, target)
       return size === undefined ? codec.decompress(bytes, bytesMax) : target.subarray(0, size)
     } catch (error) {
@@ -50,7 +50,7 @@ export class Inflater {
 
   /** Copies a result of `inflate` if it is in the reused buffer, so that it stays valid. */
   copyIfReused(records: Buffer): Buffer {
-    return records.buffer === this.#memory?.buffer ? unpooledCopy(records) : records
+    return records.buffer === this.#outputBuffer?.buffer ? unpooledCopy(records) : records
   }
 }
 
@@ -93,7 +93,7 @@ export async function decompressRecordsAsync(
  * Whether all consumers can read this valid compressed data. Some read only its first stream or frame.
  * @param content the decompressed data
  */
-export function isPortable(compression: BatchCompression, bytes: Buffer, content: Buffer): boolean {
+export function isReadableByAll(compression: BatchCompression, bytes: Buffer, content: Buffer): boolean {
   if (compression === 'lz4') return isPortableLz4(bytes, content)
   if (compression === 'zstd') return zstdFrames(bytes).next().value?.length === bytes.length
   // A single gzip stream ends with the size of the whole content.
@@ -101,7 +101,7 @@ export function isPortable(compression: BatchCompression, bytes: Buffer, content
     return bytes.length >= 4 && bytes.readUInt32LE(bytes.length - 4) === content.length
   if (compression !== 'snappy' || !isXerial(bytes)) return true
   let at = XERIAL_HEADER_BYTES
-  // Walk the blocks. The magic of a second stream looks like a length beyond the end.
+  // Step through the Snappy blocks. A second stream's magic reads as a huge length, and so overshoots the end.
   while (at < bytes.length) at += 4 + bytes.readUInt32BE(at)
   return at === bytes.length
 }

@@ -6,6 +6,6 @@ export interface BatchContent {
   readonly bytes: number
   /** Whether the batch has the message at this index. False if compaction has removed it. */
   has(index: number): boolean
-  /** Sets a draft's per-message fields from this index. They are valid until the next call for any batch. */
+  /** Fills a draft with the message at this index. The fields are valid until the next `fill` of any batch. */
   fill(draft: RecordDraft, index: number): void
 }

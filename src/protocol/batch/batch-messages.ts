@@ -25,7 +25,7 @@ export class BatchMessages {
   readonly topic: string
   readonly queueId: number
   readonly physicalOffset: number
-  /** The batch's first offset in the queue. `count` is the number of its offsets. */
+  /** The batch's first offset in the queue. */
   readonly queueOffset: number
   readonly count: number
   readonly #content: BatchContent

@@ -8,10 +8,10 @@ const CASTAGNOLI = 0x82f63b78
 const LOOP_BYTES_MAX = 512
 
 /** Bytes per iteration of the loop. */
-const STEP = 16
+const STEP_BYTES = 16
 
 /** Slicing-by-16 table. `crc32Of` has its own copy of the loop, because V8 is faster with a constant table. */
-const table = new Int32Array(STEP * 256)
+const table = new Int32Array(STEP_BYTES * 256)
 
 const sourceView = new ByteView()
 
@@ -30,8 +30,8 @@ function crcByTable(source: Buffer, at: number, end: number): number {
   const view = sourceView.of(source)
   let crc = -1
   let index = at
-  for (const last = end - STEP; index <= last; index += STEP) {
-    // Fold the first word in last: only it depends on the previous iteration, so the others can run ahead.
+  for (const last = end - STEP_BYTES; index <= last; index += STEP_BYTES) {
+    // XOR the first word last: only it depends on the previous CRC, so the CPU can compute the other three in parallel.
     crc =
       crcOfWord(view.getInt32(index + 12, true), 0) ^
       crcOfWord(view.getInt32(index + 8, true), 0x400) ^

@@ -4,7 +4,7 @@ import { VarintReader } from '../bytes/varint.ts'
 import { isSystemName, nameHashOf } from './header-names.ts'
 import type { KafkaRecordCursor } from './kafka-record-cursor.ts'
 
-/** Only this many final headers of a Kafka record can become properties, so that a position fits into one byte. */
+/** Only the last 63 headers of a Kafka record can become properties, so that a header's position fits into one byte. */
 export const CANDIDATES_MAX = 63
 
 /** Maximum total size of the headers that are stored as properties. */
@@ -26,7 +26,7 @@ export class HeaderChoice {
   skipped = 0
   /** Number of headers that are properties. */
   plainCount = 0
-  /** 1 for each candidate header that becomes a property. */
+  /** For each of the record's last headers: 1 if it is stored as an ordinary message property. */
   readonly isPlain = new Uint8Array(CANDIDATES_MAX)
   readonly nameAt = new Int32Array(CANDIDATES_MAX)
   readonly nameEnd = new Int32Array(CANDIDATES_MAX)
@@ -61,7 +61,7 @@ export class HeaderChoice {
     }
   }
 
-  /** Returns the index of the candidate header that becomes the message's tag; -1 if none does. */
+  /** Returns the index, among the headers that may become properties, of the one that becomes the tag; -1 if none. */
   findTag(record: KafkaRecordCursor): number {
     const { buffer, end, headerCount, headersAt } = record
     const reader = this.#reader.begin(buffer, headersAt, end)

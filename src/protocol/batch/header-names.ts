@@ -2,7 +2,7 @@ import { javaHashCode } from '../bytes/java-hash.ts'
 import { COPIED_FROM, COPIED_TIMES } from '../message/message-copy.ts'
 import { PRIORITY_PROPERTY, PropertyName } from '../message/message-properties.ts'
 
-/** All properties of TernMQ itself begin with this. */
+/** Prefix of all message properties that TernMQ itself adds. */
 const OWN_PREFIX = 'TERN_'
 
 /** Limits hashes to 30 bits, so that V8 stores them as small integers without allocating. */

@@ -7,7 +7,7 @@ import { BatchAt, BatchFlag } from './batch-layout.ts'
 import { KafkaRecordCursor } from './kafka-record-cursor.ts'
 import { StoredForm } from './stored-form.ts'
 
-const walk = new KafkaRecordCursor(true)
+const recordCursor = new KafkaRecordCursor(true)
 const mark = new ProducerMark()
 let form: StoredForm | undefined
 
@@ -16,7 +16,7 @@ export class KafkaContent implements BatchContent {
   readonly bytes: number
   readonly #records: Buffer
   /** Position of each record; -1 if it was removed. */
-  readonly #starts: Int32Array
+  readonly #recordPositions: Int32Array
   readonly #hasAppendTime: boolean
   readonly #timeMs: number
   readonly #marks: ProducerMarkWriter | undefined
@@ -29,10 +29,11 @@ export class KafkaContent implements BatchContent {
   constructor(batch: Buffer, properties: PropertyScan, records: Buffer) {
     const count = int32At(batch, BatchAt.LAST_OFFSET_DELTA) + 1
     this.#records = records
-    this.#starts = new Int32Array(count).fill(-1)
-    this.bytes = records.buffer.byteLength + this.#starts.byteLength
-    walk.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
-    while (walk.next()) this.#starts[walk.offsetDelta] = walk.end - walk.bytes
+    this.#recordPositions = new Int32Array(count).fill(-1)
+    this.bytes = records.buffer.byteLength + this.#recordPositions.byteLength
+    recordCursor.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
+    while (recordCursor.next())
+      this.#recordPositions[recordCursor.offsetDelta] = recordCursor.end - recordCursor.bytes
     this.#hasAppendTime = (uint16At(batch, BatchAt.ATTRIBUTES) & BatchFlag.APPEND_TIME) !== 0
     this.#timeMs = int64At(batch, this.#hasAppendTime ? BatchAt.MAX_TIME : BatchAt.BASE_TIME)
     if (!mark.read(properties)) return
@@ -42,14 +43,14 @@ export class KafkaContent implements BatchContent {
   }
 
   has(index: number): boolean {
-    return (this.#starts[index] ?? -1) >= 0
+    return (this.#recordPositions[index] ?? -1) >= 0
   }
 
   fill(draft: RecordDraft, index: number): void {
-    walk.begin(this.#records, this.#starts[index] as number, this.#records.length, 1).next()
+    recordCursor.begin(this.#records, this.#recordPositions[index] as number, this.#records.length, 1).next()
     form ??= new StoredForm()
-    form.set(walk)
-    draft.bornTimestampMs = this.#timeMs + (this.#hasAppendTime ? 0 : walk.timeDelta)
+    form.set(recordCursor)
+    draft.bornTimestampMs = this.#timeMs + (this.#hasAppendTime ? 0 : recordCursor.timeDelta)
     draft.body = form.body
     draft.bodyAt = form.bodyAt
     draft.bodyEnd = form.bodyEnd

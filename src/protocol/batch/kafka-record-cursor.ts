@@ -8,7 +8,7 @@ export class KafkaRecordCursor {
   buffer: Buffer = Buffer.alloc(0)
   /** Index of the current record; -1 before the first one. */
   index = -1
-  /** Size of the record. */
+  /** Size of the current record. */
   bytes = 0
   timeDelta = 0
   offsetDelta = -1
@@ -20,14 +20,14 @@ export class KafkaRecordCursor {
   valueBytes = NULL
   headerCount = 0
   headersAt = 0
-  /** End of the record. */
+  /** Position after the current record. */
   end = 0
   readonly #reader = new VarintReader()
   #recordsEnd = 0
   #count = 0
   readonly #isStored: boolean
 
-  /** @param isStored allows the gaps of compaction, and skips the checks for overlong varints, which only new batches need */
+  /** @param isStored true for a stored batch: allows offset gaps from compaction, and skips overlong varint checks */
   constructor(isStored = false) {
     this.#isStored = isStored
   }

@@ -10,12 +10,12 @@ import { KafkaRecordCursor } from './kafka-record-cursor.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  QUICK_BYTES_MAX,
   recordBatchOf,
   recordsOf,
+  SYNC_UNPACK_BYTES_MAX,
 } from './stored-batch.ts'
 
-/** Iterates over the message keys in a stored record. A key is the same in a batch and in a single record. */
+/** Iterates over the message keys in a stored record, which may be a batch or a single message. */
 export class KeyCursor {
   offset = 0
   /** The current message's key. Valid until the next message. */
@@ -27,7 +27,7 @@ export class KeyCursor {
   readonly #extras = new RecordExtras()
   readonly #message = new RecordScan()
   readonly #recordCursor = new KafkaRecordCursor(true)
-  #form: 'single' | 'ended' | 'walk' | Iterator<Buffer, void> = 'ended'
+  #iterationState: 'single' | 'ended' | 'walk' | Iterator<Buffer, void> = 'ended'
   #firstOffset = 0
 
   /** Sets the fields from a record that is no batch. */
@@ -50,17 +50,17 @@ export class KeyCursor {
     this.#firstOffset = record.queueOffset
     this.bytes = record.bytes / (batch ? int32At(batch, BatchAt.COUNT) : record.count)
     if (batch) return this.#inflate(batch)
-    this.#form = record.isBatch ? messagesOf(record) : 'single'
+    this.#iterationState = record.isBatch ? messagesOf(record) : 'single'
     if (!record.isBatch) this.read(record)
     return undefined
   }
 
   /** Moves to the next message; false at the end. @throws BatchError */
   next(): boolean {
-    const form = this.#form
+    const form = this.#iterationState
     if (form === 'walk') return this.#nextKafkaRecord()
     if (typeof form === 'string') {
-      this.#form = 'ended'
+      this.#iterationState = 'ended'
       return form === 'single'
     }
     const { done, value } = form.next()
@@ -73,9 +73,9 @@ export class KeyCursor {
   #inflate(batch: Buffer): Promise<void> | undefined {
     const begin = (records: Buffer): undefined =>
       void this.#recordCursor.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
-    this.#form = 'walk'
+    this.#iterationState = 'walk'
     try {
-      return begin(recordsOf(batch, QUICK_BYTES_MAX))
+      return begin(recordsOf(batch, SYNC_UNPACK_BYTES_MAX))
     } catch (error) {
       if (!(error instanceof BatchError)) throw error
       return decompressRecordsAsync(

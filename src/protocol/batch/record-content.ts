@@ -28,10 +28,10 @@ export class RecordContent {
   readonly #source = new ByteView()
   #body: Buffer = Buffer.alloc(0)
   #bodyEnd = 0
-  /** Indices of the properties that become headers. Cached with their total size while the layout is the same. */
-  readonly #plain = new Int32Array(PROPERTIES_MAX)
-  /** Hashes of the names, by the index of their property. */
-  readonly #hashes = new Int32Array(PROPERTIES_MAX)
+  /** Indices of the properties that become Kafka headers. Reused while messages have the same property layout. */
+  readonly #headerPropertyIndices = new Int32Array(PROPERTIES_MAX)
+  /** Hashes of the property names, by property index. */
+  readonly #nameHashes = new Int32Array(PROPERTIES_MAX)
   #plainCount = 0
   #plainBytes = 0
   #layout = -1
@@ -59,7 +59,7 @@ export class RecordContent {
     )
   }
 
-  /** Writes what `read` has found. @returns its end */
+  /** Writes the key, value and headers of the message that was last read. @returns the position after them */
   put(target: Buffer, at: number): number {
     const extras = this.#extras
     this.#target.of(target)
@@ -96,8 +96,8 @@ export class RecordContent {
       const end = properties.valueAt(index) - 1
       const hash = nameHashOf(buffer, at, end)
       if (isSystemName(buffer, at, end, hash)) continue
-      this.#hashes[index] = hash
-      this.#plain[this.#plainCount++] = index
+      this.#nameHashes[index] = hash
+      this.#headerPropertyIndices[this.#plainCount++] = index
       this.#plainBytes += fieldBytes(end - at) + fieldBytes(properties.valueEnd(index) - end - 1)
     }
   }
@@ -107,7 +107,7 @@ export class RecordContent {
     const { properties } = this
     const order = properties.find(HEADER_ORDER)
     if (order < 0) return
-    const plain = this.#plain
+    const plain = this.#headerPropertyIndices
     const count = this.#plainCount
     const first = properties.valueAt(order)
     const end = Math.min(properties.valueEnd(order), first + 2 * CANDIDATES_MAX)
@@ -115,7 +115,7 @@ export class RecordContent {
       let found = placed
       while (
         found < count &&
-        !isOrderMark(properties.buffer, at, this.#hashes[plain[found] as number] as number)
+        !isOrderMark(properties.buffer, at, this.#nameHashes[plain[found] as number] as number)
       )
         found++
       if (found === count) continue
@@ -140,7 +140,7 @@ export class RecordContent {
     }
   }
 
-  /** Size of the headers that are stored in the extras property, without their positions. */
+  /** Size of the Kafka headers that are packed into the extras property, without their position bytes. */
   #extraBytes(): number {
     const { headerCount, headers, headersAt, headersEnd } = this.#extras
     const reader = this.#reader.begin(headers, headersAt, headersEnd)
@@ -157,7 +157,7 @@ export class RecordContent {
 
   #putPlain(at: number, plain: number): number {
     const { properties } = this
-    const index = this.#plain[plain] as number
+    const index = this.#headerPropertyIndices[plain] as number
     const valueAt = properties.valueAt(index)
     const to = this.#putField(at, properties.buffer, properties.pairAt(index), valueAt - 1)
     return this.#putField(to, properties.buffer, valueAt, properties.valueEnd(index))

@@ -20,18 +20,18 @@ export const BATCH_COUNT_MAX = 131_072
 export const INFLATED_BYTES_MAX = 16 * 1024 * 1024
 
 /** A batch with a larger decompressed size is unpacked in an event loop turn of its own. */
-export const QUICK_BYTES_MAX = 1024 * 1024
+export const SYNC_UNPACK_BYTES_MAX = 1024 * 1024
 
 /** Property that marks a Kafka batch with keys to index. Without it, indexing leaves the batch compressed. */
-export const INDEXED = 'TERN_KEYS'
-export const INDEXED_PROPERTY: Buffer = Buffer.from(`${INDEXED}\u00011\u0002`)
+export const HAS_KEYS_PROPERTY_NAME = 'TERN_KEYS'
+export const INDEXED_PROPERTY: Buffer = Buffer.from(`${HAS_KEYS_PROPERTY_NAME}\u00011\u0002`)
 
 /** Pads a Kafka batch with zeros to one byte per message, so that each message has its own log position. */
 export function padBatch(batch: Buffer, count: number): Buffer {
   return batch.length >= count ? batch : Buffer.concat([batch], count)
 }
 
-/** Whether a record may be a batch. Much faster than a `RecordScan`, which decides it. */
+/** Fast check whether a record has the batch flag. Only a full `RecordScan` confirms that it is a batch. */
 export function hasBatchFlag(record: Buffer): boolean {
   return (int32At(record, SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) !== 0
 }

@@ -10,15 +10,15 @@ import type { KafkaRecordCursor } from './kafka-record-cursor.ts'
 
 const [NAME_END, SEPARATOR, DIGIT_0] = [1, 2, 48]
 
-/** Limit of the properties made from a Kafka record. Leaves room for the producer mark and for retry properties. */
-const OWN_BYTES_MAX = 30 * 1024
+/** Size limit of the properties made from a Kafka record. Leaves room for the producer mark and retry properties. */
+const RECORD_PROPS_BYTES_MAX = 30 * 1024
 
 /** Bytes for the names, separators, flags and counts of the KEYS, header order and extras properties. */
 const OVERHEAD_BYTES = 60
 
 /** Upper bound of the size of body and properties when this Kafka record is stored as a message. */
-export function storedBytesMax({ bytes, valueBytes }: KafkaRecordCursor): number {
-  // The factor 2 is the worst case: a two-byte header with its position takes four base64 digits.
+export function storedSizeUpperBound({ bytes, valueBytes }: KafkaRecordCursor): number {
+  // Reserve twice the size of key and headers: at worst, a two-byte header and its position take four base64 digits.
   return OVERHEAD_BYTES + 2 * bytes - Math.max(valueBytes, 0)
 }
 
@@ -40,7 +40,7 @@ export class StoredForm {
   readonly #source = new ByteView()
   readonly #target = new ByteView()
   readonly #extras = new ByteView()
-  readonly #scratch: Buffer = Buffer.allocUnsafeSlow(OWN_BYTES_MAX)
+  readonly #scratch: Buffer = Buffer.allocUnsafeSlow(RECORD_PROPS_BYTES_MAX)
 
   constructor() {
     this.#target.of(this.properties)
@@ -74,11 +74,11 @@ export class StoredForm {
       this.#putBytes(headers.nameAt[index] as number, headers.nameEnd[index] as number, NAME_END)
       this.#putBytes(headers.valueAt[index] as number, headers.valueEnd[index] as number, SEPARATOR)
     }
-    if (headers.plainCount > 1) this.#putOrder(record.headerCount - headers.skipped)
+    if (headers.plainCount > 1) this.#putHeaderOrder(record.headerCount - headers.skipped)
     return headers.plainCount
   }
 
-  #putOrder(candidateCount: number): void {
+  #putHeaderOrder(candidateCount: number): void {
     const { hashes, isPlain } = this.#headers
     this.#putText(HEADER_ORDER, NAME_END)
     for (let index = 0; index < candidateCount; index++)
@@ -87,14 +87,14 @@ export class StoredForm {
     this.properties[this.propertiesEnd++] = SEPARATOR
   }
 
-  /** Writes the key and headers that cannot be properties. `keyBytes` is -1 if the key is not among them. */
+  /** Packs the key and headers that cannot be plain properties into the extras. `keyBytes` is -1 for a plain key. */
   #putExtras(record: KafkaRecordCursor, keyBytes: number, headerCount: number): void {
     const { properties } = this
     const valueBytes = this.bodyEnd - this.bodyAt
     const bytesMax = record.bytes - valueBytes + headerCount
-    const extras = bytesMax <= OWN_BYTES_MAX ? this.#scratch : Buffer.allocUnsafe(bytesMax)
+    const extras = bytesMax <= RECORD_PROPS_BYTES_MAX ? this.#scratch : Buffer.allocUnsafe(bytesMax)
     const bytes = keyBytes < 0 && headerCount === 0 ? 0 : this.#encode(extras, record, keyBytes, headerCount)
-    const isInBody = this.propertiesEnd + base64Length(bytes) > OWN_BYTES_MAX
+    const isInBody = this.propertiesEnd + base64Length(bytes) > RECORD_PROPS_BYTES_MAX
     this.#putText(EXTRAS, NAME_END)
     properties[this.propertiesEnd++] =
       DIGIT_0 + (record.valueBytes < 0 ? ExtrasFlag.NULL_VALUE : 0) + (isInBody ? ExtrasFlag.IN_BODY : 0)
@@ -109,7 +109,7 @@ export class StoredForm {
     properties[this.propertiesEnd++] = SEPARATOR
   }
 
-  /** @returns the size of the extras */
+  /** Encodes the key and headers that cannot be plain properties into `extras`. @returns the encoded size */
   #encode(extras: Buffer, record: KafkaRecordCursor, keyBytes: number, headerCount: number): number {
     const { isPlain, skipped } = this.#headers
     const target = this.#extras

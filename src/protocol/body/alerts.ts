@@ -51,11 +51,11 @@ const ALERT_ENDS = ['solved', 'gone', 'ignored'] as const
 
 export type AlertEnd = (typeof ALERT_ENDS)[number]
 
-/** One occurrence of a problem. Its figures date from when it was raised, except for a full disk. */
+/** One occurrence of a problem. Its values are those at the time it was raised; only a full-disk alert is updated. */
 export type Alert = {
   /** An `AlertKind`, or a kind of a later version. */
   readonly kind: string
-  /** The group, the queue, or the broker: its name in a Raft group, otherwise its address. */
+  /** What the alert is about: a group, a queue, or a broker (by its Raft member name, or else its address). */
   readonly subject: string
   readonly severity: 'critical' | 'warning'
   readonly value?: number | undefined
@@ -76,7 +76,7 @@ export type Alert = {
 
 /** The open alerts of a broker. */
 export interface AlertList {
-  /** At most as many as the request allows, the oldest first. */
+  /** The open alerts, oldest first, up to the request's limit. */
   readonly alerts: readonly Alert[]
   readonly count: number
   readonly hasWebhook: boolean

@@ -9,7 +9,7 @@ export type AuditPart = (typeof AUDIT_PARTS)[number]
 const OUTCOMES = ['ok', 'refused', 'failed'] as const
 export type AuditOutcome = (typeof OUTCOMES)[number]
 
-/** A request with its sender and its outcome. Unknown texts are empty. */
+/** An audited request with its sender and its outcome. Unknown values are empty strings. */
 export interface AuditEvent {
   readonly user: string
   /** The sender's IP address. */
@@ -24,11 +24,11 @@ export interface AuditEvent {
   readonly outcome: AuditOutcome
 }
 
-/** An event and its repeats. Of several lines with the same id, the last one counts. */
+/** An audit event with its repetitions. If the audit log has several lines with the same id, the last one counts. */
 export interface AuditEntry extends AuditEvent {
   readonly id: string
   readonly atMs: number
-  /** Time of the last repeat. */
+  /** Time of the event's last repetition. */
   readonly lastMs: number
   readonly count: number
 }
@@ -47,7 +47,7 @@ export interface AuditFilter {
 /** Entries of one audit log category, newest first. */
 export interface AuditPage {
   readonly entries: readonly AuditEntry[]
-  /** Where the search continues. Undefined at the end. */
+  /** Cursor for requesting the next page of audit entries. Undefined on the last page. */
   readonly cursor?: string | undefined
 }
 

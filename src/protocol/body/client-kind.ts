@@ -3,7 +3,7 @@ import { isLanguageName, type LanguageName } from '../frame/language.ts'
 import type { FastJsonObject } from '../json/fastjson.ts'
 import type { JsonFields } from '../json/json-fields.ts'
 
-/** What program a client is. */
+/** A client's language, version and protocol. */
 export interface ClientKind {
   readonly language: LanguageName
   /** The client's release, as an ordinal of RocketMQ's MQVersion enum. */
@@ -19,7 +19,7 @@ export interface ClientKind {
 /** What the TernMQ client sends in the header field `library` of its heartbeats. */
 export const OWN_LIBRARY = 'ternmq/client'
 
-/** Returns the language and release to show. The TernMQ client sends substitutes that all brokers accept. */
+/** Returns a client's language and release for display. The TernMQ client sends fake ones that all brokers accept. */
 export function shownKindOf(kind: Pick<ClientKind, 'language' | 'version' | 'versionText' | 'library'>): {
   language: LanguageName
   version: string | undefined

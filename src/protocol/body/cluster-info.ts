@@ -9,7 +9,7 @@ import { type BrokerData, brokerDataJson, readBrokerData } from './topic-route-d
  */
 export const SAME_NAME_INFO = 'sameNameAt'
 
-/** Key in the extended runtime info: topics whose subscribers miss other brokers' queues, joined by spaces. */
+/** Runtime info key that lists, joined by spaces, the topics whose subscribers miss other brokers' queues. */
 export const PARTLY_READ_INFO = 'partlyReadTopics'
 
 /**

@@ -17,7 +17,7 @@ export interface ConsumeMessageDirectlyResult {
   readonly autoCommit: boolean
   readonly consumeResult: (typeof consumeResults)[number]
   readonly remark?: string
-  /** Duration in ms. RocketMQ's spelling. */
+  /** How long consuming took, in ms. The misspelled name is RocketMQ's. */
   readonly spentTimeMills: number
 }
 

@@ -38,7 +38,7 @@ export interface BrokerConsumeStats {
   /** Unconsumed messages of all groups. */
   readonly totalDiff: number
   readonly totalInflightDiff: number
-  /** By group, with one entry per topic. */
+  /** The consume progress by group, with one entry per topic. */
   readonly consumeStats: ReadonlyMap<string, readonly ConsumeStats[]>
 }
 

@@ -23,12 +23,12 @@ export type ContradictionKind = (typeof contradictionKinds)[number]
 /** A configuration mismatch between two members of a consumer group. */
 export interface Contradiction {
   readonly kind: ContradictionKind
-  /** Names both members and the difference. */
+  /** Description of the mismatch, which names both members. */
   readonly text: string
 }
 
 /** The effect of each kind of mismatch between group members, and how to fix it. */
-export const contradictionAdvice: Readonly<Record<ContradictionKind, { effect: string; todo: string }>> = {
+export const mismatchAdvice: Readonly<Record<ContradictionKind, { effect: string; todo: string }>> = {
   topics: {
     effect: 'Some queues are assigned to members that do not read them',
     todo: 'subscribe all members to the same topics, or give each program a group of its own',

@@ -44,7 +44,7 @@ export interface OffsetExtensions {
   /** Offsets that were reset by an admin but not yet sent to the group. */
   readonly resets: ReadonlyMap<string, ReadonlyMap<number, number>>
   readonly popRanges: ReadonlyMap<string, ReadonlyMap<number, PopRange>>
-  /** Offsets from which groups were moved back, and which they have not reached again. */
+  /** Each rewound group's offset before the rewind, until the group reaches that offset again. */
   readonly rewinds: ReadonlyMap<string, ReadonlyMap<number, number>>
   /** How often offsets were reset or deleted, by `topic@group`. */
   readonly resetCounts: ReadonlyMap<string, number>
@@ -52,7 +52,7 @@ export interface OffsetExtensions {
   readonly resetCountMin: number
 }
 
-/** What groups have read at the broker that responds to GET_ALL_CONSUMER_OFFSET, by `topic@group`. */
+/** How far consumer groups have read on one broker, by `topic@group`. Part of the GET_ALL_CONSUMER_OFFSET response. */
 export interface LocalReads {
   /**
    * How far the groups have read, by queue. RocketMQ 5 reports all pulls since its start, a TernMQ slave the commits

@@ -15,14 +15,14 @@ export interface ProgressQuery extends TopicQueue {
 /** The last imported message of a queue. */
 export interface QueueProgress {
   readonly minOffset: number
-  /** Offset after the last imported message. Without one: the offset from which the queue has no import marks. */
+  /** Offset after the last imported message. If none was found: the lowest offset that the search has reached. */
   readonly end: number
   readonly mark: ImportMark | undefined
-  /** Whether the search has passed messages that were not imported, not even as delayed messages. */
+  /** Whether the search found messages that were produced directly to the target, rather than imported. */
   readonly hasOthers: boolean
-  /** End of the log when a topic of this name was last deleted, if its records can still be there. */
+  /** The log's end offset when a topic of this name was last deleted, if its records may still be in the log. */
   readonly deletedEnd?: number | undefined
-  /** The deleted topic's timers that were due up to this time are gone. Brokers before 0.12.0 deliver later ones. */
+  /** The deletion dropped the topic's timers due up to this time. Brokers before 0.12.0 deliver later ones. */
   readonly deletedMs?: number | undefined
 }
 
@@ -58,9 +58,8 @@ export interface ImportedOffset extends TopicQueue {
 }
 
 /**
- * Result of importing an offset. `same`: it was right already. `ahead`: the group is further at the target.
- * `consuming`: the group is not, but has members there. `blocked`: the offset stays before a message that is not
- * imported.
+ * Result of importing a group's offset. `same`: already right. `ahead`: the group is further at the target.
+ * `consuming`: not moved, as it has members there. `blocked`: stopped before a message that was not imported.
  */
 const offsetOutcomes = ['moved', 'same', 'ahead', 'consuming', 'blocked'] as const
 

@@ -12,7 +12,7 @@ export interface OpenKafkaTransaction {
   /** Store time of the transaction's first record. `ageMs` is that record's age. */
   readonly storedMs: number
   readonly ageMs: number
-  /** The response for one topic omits `transactionalId` and `timeoutMs`. */
+  /** The producer's transactional id. The response for a single topic omits it, and `timeoutMs` too. */
   readonly transactionalId: string | undefined
   readonly timeoutMs: number | undefined
 }

@@ -5,15 +5,15 @@ import { JsonFields } from '../json/json-fields.ts'
 export interface MessageProgress {
   /** Next offset of the group in the queue. */
   readonly committed?: number | undefined
-  /** Offset of the group's last pull. A member has the messages before it. */
+  /** Offset of the group's last pull. The messages before it have been delivered to a member. */
   readonly pulled?: number | undefined
-  /** Offset at which the group began, if that was since the start of the broker. */
+  /** Offset at which the group began to consume the queue, if it began after the broker's start. */
   readonly began?: number | undefined
   /** Time until which a member holds the popped message. */
   readonly heldUntilMs?: number | undefined
   /** Time of the offset reset that made the group skip the message. */
   readonly resetMs?: number | undefined
-  /** The group's filter for the topic. Without members, the last one. */
+  /** The group's filter expression for the topic; the last known one if the group has no members. */
   readonly expression?: string | undefined
   readonly expressionType?: string | undefined
   /** Whether the group has changed its filter after the message. `expression` is then the earlier one, if known. */
@@ -22,7 +22,7 @@ export interface MessageProgress {
   readonly isEnabled?: boolean | undefined
   /** Whether the group may read the topic. */
   readonly isReadable?: boolean | undefined
-  /** Whether copies of the message can be found by its id. */
+  /** Whether the broker has a key index, so that copies of the message can be found by its id. */
   readonly hasIndex?: boolean | undefined
   /** Other topics in which the group has offsets. A rescue command may have copied the message to one of them. */
   readonly otherTopics?: readonly string[] | undefined

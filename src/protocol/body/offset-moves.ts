@@ -5,9 +5,9 @@ import { LazyList, mapLazily } from '../json/lazy-json.ts'
 /** Offset of a group in one queue before and after a reset. */
 export interface QueueMove {
   readonly queueId: number
-  /** Undefined if the group had no offset. */
+  /** The group's offset before the reset; undefined if it had none. */
   readonly before: number | undefined
-  /** Undefined if the group has no offset after the reset. */
+  /** The group's offset after the reset; undefined if it has none. */
   readonly after: number | undefined
 }
 

@@ -38,7 +38,7 @@ export function offsetListJsonForCpp(table: OffsetTable): FastJsonObject {
 }
 
 /**
- * Decodes both formats.
+ * Decodes a table of queue offsets, in the Java (map) or C++ (list) format.
  * @throws MqError badBody if a field is missing or has the wrong type
  */
 export function decodeOffsetTable(body: JsonBody): Map<MessageQueue, number> {

@@ -1,7 +1,7 @@
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
 
-/** Maximum number of messages in a list. */
+/** Maximum number of delayed messages or open transactions in one list response. */
 export const PENDING_COUNT_MAX = 1000
 
 const delayKinds = ['level', 'timer'] as const

@@ -2,9 +2,9 @@ import { type JsonBody, JsonFields, REQUEST_BODY } from '../json/json-fields.ts'
 
 /** Body of TERN_RECOVER_GROUP. */
 export interface RecoverGroupRequest {
-  /** Id of the Raft group in the member's store when the stores were compared. A repeated request fails to match. */
+  /** Raft group id that the tool saw in the member's store. Recovery can change it, so a repeated request fails. */
   readonly groupId: string
-  /** Whether that Raft group still has a majority and only takes the broker name. Otherwise a new group is formed. */
+  /** Whether the member's Raft group has a majority, and only regains the broker name. Else a new one is formed. */
   readonly keepsGroup: boolean
   /** Ids of the other Raft groups with this broker name that the tool has found, and that are given up. */
   readonly givenUp: readonly string[]

@@ -26,7 +26,7 @@ export const REGISTRATION_BYTES_MAX = 32 * 1024 * 1024
 export const REGISTERED_TOPICS_MAX = 250_000
 const ATTRIBUTES_MAX = 2 * REGISTERED_TOPICS_MAX
 
-/** Bytes that are decoded in one step. */
+/** Bytes of a registration body that are decoded before yielding to other work. */
 const STEP_BYTES = 32 * 1024
 
 /** The text that begins the topic table in a registration. It cannot occur in a string, whose quotes are escaped. */
@@ -155,18 +155,18 @@ class CompressedRegistration {
 
   *read(brokerVersion: number): Steps<RegisterBrokerBody> {
     const dataVersion = readDataVersion(
-      JsonFields.ofLimitedBody(this.#piece(), 'registration.dataVersion', REQUEST_BODY),
+      JsonFields.ofLimitedBody(this.#lengthPrefixedBytes(), 'registration.dataVersion', REQUEST_BODY),
     )
     const decoded = new DecodedTopics()
     let stepAt = this.#at
-    for (let topics = this.#count(); topics > 0; topics--) {
-      const config = parseTopicConfigText(this.#piece().toString('utf8'))
+    for (let topics = this.#readEntryCount(); topics > 0; topics--) {
+      const config = parseTopicConfigText(this.#lengthPrefixedBytes().toString('utf8'))
       decoded.add(config.topicName, config)
       if (this.#at - stepAt < STEP_BYTES) continue
       stepAt = this.#at
       yield
     }
-    const filterServers = `{"filterServerList":${this.#piece()}}`
+    const filterServers = `{"filterServerList":${this.#lengthPrefixedBytes()}}`
     const filterServerList = JsonFields.ofLimitedBody(
       Buffer.from(filterServers),
       'registration',
@@ -180,8 +180,8 @@ class CompressedRegistration {
   #mappings(): Map<string, FastJson> {
     const mappings = new Map<string, FastJson>()
     const ofAll = { values: 0 }
-    for (let count = this.#count(); count > 0; count--) {
-      const mapping = readFastJson(this.#piece().toString('utf8'), REQUEST_BODY, ofAll)
+    for (let count = this.#readEntryCount(); count > 0; count--) {
+      const mapping = readFastJson(this.#lengthPrefixedBytes().toString('utf8'), REQUEST_BODY, ofAll)
       const fields = new JsonFields({ mapping }, 'registration')
       mappings.set(fields.object('mapping').text('topic'), fields.raw('mapping'))
     }
@@ -189,7 +189,7 @@ class CompressedRegistration {
   }
 
   /** Reads the number of following entries, each of which has at least four bytes. */
-  #count(): number {
+  #readEntryCount(): number {
     const count = this.#int32()
     if (count < 0 || count > (this.#source.length - this.#at) / 4) {
       throw new MqError(
@@ -200,7 +200,7 @@ class CompressedRegistration {
     return count
   }
 
-  #piece(): Buffer {
+  #lengthPrefixedBytes(): Buffer {
     const length = this.#int32()
     if (length < 0 || length > this.#source.length - this.#at) {
       throw new MqError(

@@ -30,7 +30,7 @@ export interface ReplicaStatus {
   readonly isDiverged: boolean
   /** The replica's software release. Undefined if the reporting broker does not know it. */
   readonly release?: Release | undefined
-  /** The feature level in the replica's store. A master does not know that of its slaves. */
+  /** The feature level in the replica's store. Undefined for slaves in a master's report. */
   readonly features?: GroupFeatures | undefined
 }
 
@@ -46,13 +46,13 @@ export function isMemberUp({ role }: MemberStatus): boolean {
   return role !== 'DOWN' && role !== 'FAULTY'
 }
 
-/** Whether a member syncs slower than the others, or so slowly that sends would time out even if all were alike. */
+/** Whether a member's disk syncs are slower than the others', or slow enough to make sends time out. */
 export function hasSlowDisk({ isSlow = false, syncMs = 0 }: MemberStatus): boolean {
   return isSlow || syncMs >= 1000
 }
 
 /** Whether a member belongs to the Raft configuration, so that it receives log entries when it runs. */
-export function isInRoster({ role }: MemberStatus): boolean {
+export function isInRaftConfig({ role }: MemberStatus): boolean {
   return role !== 'JOINING' && role !== 'REMOVED'
 }
 
@@ -142,22 +142,22 @@ export interface ReplicationStatus {
   readonly replicaCount?: number
   /** Whether this master may have lost the end of its log, and waits for its slaves. */
   readonly isEndOpen?: boolean
-  /** Whether this slave has caught up since its start. `caughtUpId` also waits for a heartbeat. */
+  /** Whether this slave has caught up with its master at some time since its start. */
   readonly hasCaughtUp?: boolean
   /** The replica id of a slave that has caught up with its master, and has lost nothing since. */
   readonly caughtUpId?: string | undefined
   /** Ids of the last epochs of the broker's log, oldest first. Empty if a RocketMQ broker has written the log. */
   readonly epochs?: readonly string[]
-  /** Id of the last epoch from which the broker has messages. */
+  /** Id of the last log epoch from which the broker has messages. */
   readonly lastWritten?: string | undefined
   /**
-   * Address of a broker that holds this master's name, or must be able to register first. Until then, this master does
-   * not register.
+   * Address of the broker that this master waits for before it registers: one that holds its broker name, or that must
+   * get the chance to register first.
    */
   readonly waitsFor?: string | undefined
   /**
-   * The brokerName of the group whose messages this slave has. Only if it has another brokerName now,
-   * and copies no master.
+   * The former brokerName of a slave that still has that group's messages. Set only if the slave was renamed, and
+   * replicates from no master.
    */
   readonly groupBefore?: string | undefined
   /**

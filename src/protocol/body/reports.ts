@@ -30,15 +30,15 @@ export interface TopicReport {
   /** Only for a static topic: the number of its logical queues on all brokers. */
   readonly staticQueues: number | undefined
   readonly messages: number | undefined
-  /** Only with records retained past their log files: the number of their offsets. Compaction may have emptied some. */
+  /** Number of offsets whose records outlive their log files, if any. Compaction may have emptied some. */
   readonly keptOffsets?: number | undefined
-  /** Bytes of the messages. `deadBytes` are deleted ones that still take space. Since 0.12.0, like `retention`. */
+  /** Size of the topic's messages; `deadBytes` is that of deleted ones still on disk. Reported since 0.12.0. */
   readonly sizeBytes?: number | undefined
   readonly deadBytes?: number | undefined
   /** Only with a bucket: the part of `sizeBytes` that is not on the disk. */
   readonly remoteBytes?: number | undefined
   readonly retention?: Retention | undefined
-  /** Topic settings, as `name=value`, that still have the effect of an older release. Absent if there are none. */
+  /** Topic settings (`name=value`) that keep an older release's behavior until an upgrade. Absent if there are none. */
   readonly unadopted?: string | undefined
   readonly inPerSecond: number | undefined
   readonly lastStoredMs: number | undefined
@@ -100,7 +100,7 @@ export interface GroupReport {
   /** How long the oldest in-flight message has been held. Ordered messages are left out, as they count as lag. */
   readonly inFlightMs?: number | undefined
   readonly deadLetters: number | undefined
-  /** Dead letters that were not sent again. */
+  /** Number of dead letters that have not been redriven. */
   readonly deadLettersOpen: number | undefined
   /** The group's backlog by topic, including its retry topics. */
   readonly topics: readonly TopicBacklog[]
@@ -111,12 +111,12 @@ export interface GroupReport {
   readonly contradictions: readonly Contradiction[] | undefined
 }
 
-/** Returns an unknown backlog, as the start of a sum. */
+/** Returns a backlog with all values unknown, as the initial value of a sum. */
 export function noBacklog(): Backlog {
   return { lag: undefined, ageMs: undefined, stalledMs: undefined }
 }
 
-/** Like `noBacklog`, for a topic. */
+/** Returns a topic's backlog with all values unknown, as the initial value of a sum. */
 export function noBacklogIn(topic: string): TopicBacklog {
   return { topic, lag: undefined, ageMs: undefined, stalledMs: undefined }
 }
@@ -138,7 +138,7 @@ export class ReportsWriter {
   readonly #pieces: Buffer[] = []
   #text = '{"reports":['
 
-  /** @returns the remaining steps, for a group with long lists */
+  /** Adds a report to the page. @returns the remaining steps, if the report is of a group with long lists */
   add(report: TopicReport | GroupReport): Steps | undefined {
     if (this.length > 0) this.#write(',')
     const isLong = 'group' in report && report.topics.length + report.queues.length > ENTRIES_PER_STEP

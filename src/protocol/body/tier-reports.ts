@@ -18,11 +18,11 @@ export type TierInfo = {
   readonly firstDamage: string | undefined
   /** Time for which topics without a retention keep their messages. */
   readonly keptMs: number
-  /** Up to this disk usage, the broker keeps files that the bucket has too. */
+  /** Disk usage in percent up to which the broker keeps local copies of files that are already in the bucket. */
   readonly diskPercent: number
 }
 
-export function tierPairsOf(tier: TierInfo): [string, string][] {
+export function tierInfoEntries(tier: TierInfo): [string, string][] {
   return Object.entries(tier).flatMap(([field, value]): [string, string][] =>
     value === undefined ? [] : [[infoKeyOf(field), String(value)]],
   )

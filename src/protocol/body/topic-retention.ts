@@ -8,11 +8,11 @@ export type Retention = {
   /** Retention size per queue; undefined for no limit. */
   readonly bytes: number | undefined
   readonly isCompacted: boolean
-  /** Whether the topic's own setting decides the retention, so that a full disk deletes nothing early. */
+  /** Whether the topic's own setting decides its retention. If so, a full disk does not delete its messages early. */
   readonly isOwn: boolean
 }
 
-/** A topic whose stored settings get their full effect with an upgrade. */
+/** A topic whose retention changes with an upgrade, because its stored settings then take full effect. */
 export type RetentionChange = {
   readonly topic: string
   /** The affected settings, as `name=value`. */

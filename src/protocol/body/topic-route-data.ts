@@ -70,11 +70,11 @@ export function decodeTopicRouteData(body: Buffer): TopicRouteData {
   }
 }
 
-/** Most entries of `orderTopicConf`, which has one per broker. */
+/** Maximum number of entries in `orderTopicConf`, which has one per broker. */
 export const ORDER_ENTRIES_MAX = 16_384
 
 /** Parses `orderTopicConf`, such as `broker-a:4;broker-b:2`. */
-export function orderedCountsOf({
+export function parseOrderTopicConf({
   orderTopicConf = '',
 }: TopicRouteData): [brokerName: string, count: number][] {
   return orderTopicConf.split(';', ORDER_ENTRIES_MAX).flatMap((part): [string, number][] => {

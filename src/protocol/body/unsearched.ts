@@ -1,12 +1,14 @@
 import { utcText } from '../../base/host/utc-text.ts'
 
-/** Formats the remark of a key query that skipped messages in the bucket. RocketMQ's response has no such field. */
+/** Formats the response remark that says that a key query did not search older messages in the bucket. */
 export function unsearchedRemark(untilMs: number, reason: string): string {
   return `messages in the bucket up to ${utcText(untilMs)} (${untilMs}) were not searched: ${reason}`
 }
 
-/** Parses an `unsearchedRemark` out of a text. Undefined if the text has none. */
-export function unsearchedIn(text = ''): { readonly untilMs: number; readonly remark: string } | undefined {
+/** Finds the remark that a key query skipped messages in the bucket. Undefined if the text has none. */
+export function findUnsearchedRemark(
+  text = '',
+): { readonly untilMs: number; readonly remark: string } | undefined {
   const [remark, time = ''] =
     /messages in the bucket up to \S+ \((\d+)\) were not searched: .*/.exec(text) ?? []
   return remark === undefined ? undefined : { untilMs: Number(time), remark }

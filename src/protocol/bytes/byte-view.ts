@@ -1,7 +1,7 @@
 /** For more bytes than this, `Buffer.copy` is faster than a loop. It creates an object for each call. */
 const LOOP_BYTES_MAX = 384
 
-/** Number and maximum size of small buffers whose views are cached, for a client that alternates sends and pulls. */
+/** Count and size limit of the small buffers whose DataViews are cached, as clients alternate between a few. */
 const [SMALL_KEPT, SMALL_BYTES_MAX] = [8, 2048]
 
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -82,7 +82,7 @@ export function rangeOf(buffer: Buffer, from: number, end: number): Uint8Array {
   return new Uint8Array(rangeCache.memory, rangeCache.at + from, end - from)
 }
 
-/** Like `putInt64`, for a DataView. */
+/** Writes a safe integer as a big-endian int64 into a DataView. */
 export function setInt64(view: DataView, at: number, value: number): void {
   view.setInt32(at, Math.floor(value / 4_294_967_296))
   view.setInt32(at + 4, value >>> 0)

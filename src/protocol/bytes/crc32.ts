@@ -7,13 +7,13 @@ const LOOP_BYTES_MAX = 384
 const POLYNOMIAL = 0xedb88320
 
 /** Bytes per iteration of the loop. */
-const STEP = 16
+const STEP_BYTES = 16
 
 /**
  * Slicing-by-16: row k contains the effect of a byte on the CRC when k more bytes follow it. Filled
  * by the first call, because it takes milliseconds that most commands do not need.
  */
-const table = new Int32Array(STEP * 256)
+const table = new Int32Array(STEP_BYTES * 256)
 
 /** Fills the 16 rows of a table for a polynomial, whose bits are reversed. */
 export function fillCrcTable(rows: Int32Array, polynomial: number): void {
@@ -37,8 +37,8 @@ export function crc32Of(source: Buffer, at = 0, end: number = source.length): nu
   const view = sourceView.of(source)
   let crc = -1
   let index = at
-  for (const last = end - STEP; index <= last; index += STEP) {
-    // Fold the first word in last: only it depends on the previous iteration, so the others can run ahead.
+  for (const last = end - STEP_BYTES; index <= last; index += STEP_BYTES) {
+    // XOR the first word last: only it depends on the previous CRC, so the CPU can compute the other three in parallel.
     crc =
       crcOfWord(view.getInt32(index + 4, true), 8) ^
       crcOfWord(view.getInt32(index + 8, true), 4) ^
@@ -81,7 +81,7 @@ export function copyWithCrc(
   let crc = -1
   let index = from
   let to = at
-  for (const last = end - STEP; index <= last; index += STEP, to += STEP) {
+  for (const last = end - STEP_BYTES; index <= last; index += STEP_BYTES, to += STEP_BYTES) {
     const first = view.getInt32(index, true)
     const second = view.getInt32(index + 4, true)
     const third = view.getInt32(index + 8, true)

@@ -1,6 +1,6 @@
 import type { Buffers } from '../../base/buffers.ts'
 
-const FIRST_REST_BYTES = 4096
+const FIRST_PARTIAL_BYTES = 4096
 
 /** The buffer for an incomplete frame doubles up to this size. Beyond it, the whole frame is allocated at once. */
 const GROWN_BYTES_MAX = 64 * 1024
@@ -25,9 +25,9 @@ export abstract class FrameSplitter {
   #chunkAt = 0
   readonly #memory: FrameMemory
   /** The copy of the unread input that `hold` has made. */
-  #held: Buffer = EMPTY
-  /** Beginning of an incomplete frame. */
-  #rest: Buffer = EMPTY
+  #savedInput: Buffer = EMPTY
+  /** Buffer with the received part of an incomplete frame. */
+  #partialFrame: Buffer = EMPTY
   #restBytes = 0
 
   constructor(memory: FrameMemory) {
@@ -71,8 +71,8 @@ export abstract class FrameSplitter {
    *   stream is then unusable
    */
   next(): boolean {
-    if (this.#restBytes > 0) return this.#nextFromRest()
-    if (this.#rest !== EMPTY) this.#dropRest()
+    if (this.#restBytes > 0) return this.#nextFromPartial()
+    if (this.#partialFrame !== EMPTY) this.#dropPartialFrame()
     const bytes = this.#chunk.length - this.#chunkAt
     if (bytes >= this.prefixBytes) {
       const frameBytes = this.frameBytesAt(this.#chunk, this.#chunkAt, bytes)
@@ -89,14 +89,14 @@ export abstract class FrameSplitter {
   /** Like `next`, for a frame whose size the subclass knows. Until it is complete, calls must have the same size. */
   protected nextOfSize(frameBytes: number): boolean {
     if (this.#restBytes > 0) return this.#complete(frameBytes)
-    if (this.#rest !== EMPTY) this.#dropRest()
+    if (this.#partialFrame !== EMPTY) this.#dropPartialFrame()
     if (this.#chunk.length - this.#chunkAt < frameBytes) return this.#fill(frameBytes)
     this.emit(this.#chunk, this.#chunkAt, frameBytes)
     this.#chunkAt += frameBytes
     return true
   }
 
-  /** Like `next`, for a frame that ends with the byte `last`. A longer frame is cut at `bytesMax`, and lacks it. */
+  /** Moves to the next frame that ends with the byte `last`. A longer frame is cut at `bytesMax`, without that byte. */
   protected nextUntil(last: number, bytesMax: number): boolean {
     const at = this.#chunk.indexOf(last, this.#chunkAt)
     return this.nextOfSize(at < 0 ? bytesMax : Math.min(this.#restBytes + at + 1 - this.#chunkAt, bytesMax))
@@ -104,7 +104,7 @@ export abstract class FrameSplitter {
 
   /** Drops bytes between two frames. @returns how many of them have not arrived yet */
   protected skip(bytes: number): number {
-    if (this.#rest !== EMPTY) this.#dropRest()
+    if (this.#partialFrame !== EMPTY) this.#dropPartialFrame()
     const missing = Math.max(bytes - (this.#chunk.length - this.#chunkAt), 0)
     if (missing > 0) this.#dropChunk()
     else this.#chunkAt += bytes
@@ -113,32 +113,35 @@ export abstract class FrameSplitter {
 
   /** Copies the unread part of the current chunk, because the caller will overwrite the chunk. */
   hold(): void {
-    if (this.#restBytes === 0 && this.#rest !== EMPTY) this.#dropRest()
+    if (this.#restBytes === 0 && this.#partialFrame !== EMPTY) this.#dropPartialFrame()
     const bytes = this.#chunk.length - this.#chunkAt
     if (bytes === 0) this.#dropChunk()
-    else if (this.#chunk !== this.#held) {
+    else if (this.#chunk !== this.#savedInput) {
       const held = this.#memory.take(bytes)
       this.#chunk.copy(held, 0, this.#chunkAt)
       this.#dropChunk()
       this.#chunk = held
-      this.#held = held
+      this.#savedInput = held
     }
   }
 
   /** Returns a copy of the bytes after the present frame. */
   unread(): Buffer {
-    return Buffer.concat([this.#rest.subarray(0, this.#restBytes), this.#chunk.subarray(this.#chunkAt)])
+    return Buffer.concat([
+      this.#partialFrame.subarray(0, this.#restBytes),
+      this.#chunk.subarray(this.#chunkAt),
+    ])
   }
 
   /** Forgets all data, and returns its memory. */
   clear(): void {
     this.#dropChunk()
-    if (this.#rest !== EMPTY) this.#dropRest()
+    if (this.#partialFrame !== EMPTY) this.#dropPartialFrame()
   }
 
-  #nextFromRest(): boolean {
+  #nextFromPartial(): boolean {
     for (let bytes = this.prefixBytes; this.#fill(bytes); ) {
-      bytes = this.frameBytesAt(this.#rest, 0, this.#restBytes)
+      bytes = this.frameBytesAt(this.#partialFrame, 0, this.#restBytes)
       if (bytes <= this.#restBytes) return this.#complete(bytes)
     }
     return false
@@ -146,7 +149,7 @@ export abstract class FrameSplitter {
 
   #complete(frameBytes: number): boolean {
     if (!this.#fill(frameBytes)) return false
-    this.emit(this.#rest, 0, frameBytes)
+    this.emit(this.#partialFrame, 0, frameBytes)
     this.#restBytes = 0
     return true
   }
@@ -158,8 +161,8 @@ export abstract class FrameSplitter {
     const taken = Math.min(missing, this.#chunk.length - this.#chunkAt)
     if (taken > 0) {
       const neededBytes = this.#restBytes + taken
-      if (neededBytes > this.#rest.length && !this.#grow(bytes, neededBytes)) return false
-      this.#chunk.copy(this.#rest, this.#restBytes, this.#chunkAt, this.#chunkAt + taken)
+      if (neededBytes > this.#partialFrame.length && !this.#grow(bytes, neededBytes)) return false
+      this.#chunk.copy(this.#partialFrame, this.#restBytes, this.#chunkAt, this.#chunkAt + taken)
       this.#restBytes = neededBytes
       this.#chunkAt += taken
     }
@@ -171,28 +174,31 @@ export abstract class FrameSplitter {
   #grow(frameBytes: number, neededBytes: number): boolean {
     const isWhole = neededBytes > GROWN_BYTES_MAX
     if (isWhole && this.#memory.admits?.(frameBytes) === false) return false
-    const doubled = Math.min(Math.max(neededBytes, this.#rest.length * 2, FIRST_REST_BYTES), GROWN_BYTES_MAX)
+    const doubled = Math.min(
+      Math.max(neededBytes, this.#partialFrame.length * 2, FIRST_PARTIAL_BYTES),
+      GROWN_BYTES_MAX,
+    )
     const grown = this.#memory.take(isWhole ? frameBytes : Math.min(frameBytes, doubled))
-    if (this.#rest !== EMPTY) {
-      this.#rest.copy(grown, 0, 0, this.#restBytes)
-      this.#memory.release(this.#rest)
+    if (this.#partialFrame !== EMPTY) {
+      this.#partialFrame.copy(grown, 0, 0, this.#restBytes)
+      this.#memory.release(this.#partialFrame)
     }
-    this.#rest = grown
+    this.#partialFrame = grown
     return true
   }
 
-  #dropRest(): void {
-    this.#memory.release(this.#rest)
+  #dropPartialFrame(): void {
+    this.#memory.release(this.#partialFrame)
     this.#memory.handled?.()
-    this.#rest = EMPTY
+    this.#partialFrame = EMPTY
     this.#restBytes = 0
     this.buffer = EMPTY
   }
 
   #dropChunk(): void {
-    if (this.#held !== EMPTY) {
-      this.#memory.release(this.#held)
-      this.#held = EMPTY
+    if (this.#savedInput !== EMPTY) {
+      this.#memory.release(this.#savedInput)
+      this.#savedInput = EMPTY
       this.buffer = EMPTY
     }
     this.#chunk = EMPTY

@@ -25,7 +25,7 @@ export function javaHashCodeOfUtf8(source: Buffer, at: number, end: number, befo
     if ((word & NOT_ASCII) !== 0) return javaHashCode(source.toString('utf8', at, end), before)
     const high = Math.imul(31, word >>> 24) + ((word >>> 16) & 0xff)
     const low = Math.imul(31, (word >>> 8) & 0xff) + (word & 0xff)
-    // The constants are 31 to the power of 4 and of 2.
+    // Add four characters at once, as two pairs. The constants are 31^4 and 31^2.
     hash = (Math.imul(hash, 923_521) + Math.imul(high, 961) + low) | 0
   }
   for (; index < end; index++) {

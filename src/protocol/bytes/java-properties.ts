@@ -74,6 +74,6 @@ function unescaped(text: string): string {
 function escaped(text: string): string {
   let result = text.replaceAll('\\', '\\\\')
   for (const [letter, control] of controls) result = result.replaceAll(control, `\\${letter}`)
-  // a single surrogate has no UTF-8 form and would be replaced by another character
+  // Escape unpaired surrogates, which have no UTF-8 form and would be replaced by another character.
   return result.replace(/\p{Surrogate}/gu, (half) => `\\u${half.charCodeAt(0).toString(16)}`)
 }

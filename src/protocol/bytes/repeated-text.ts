@@ -1,5 +1,5 @@
-/** Longer texts are rarely repeated, and must not stay in memory. */
-const KEPT_LENGTH_MAX = 255
+/** Maximum length of a cached text. Longer texts are rarely repeated, and must not stay in memory. */
+const CACHED_LENGTH_MAX = 255
 
 /**
  * Decodes UTF-8 that is often the same as before, such as the topic in the requests of a client. The
@@ -13,7 +13,7 @@ export class DecodedTextCache {
     const before = this.#texts[slot]
     if (before !== undefined && before.length === end - at && equalsAscii(buffer, at, before)) return before
     const text = buffer.toString('utf8', at, end)
-    if (text.length <= KEPT_LENGTH_MAX) this.#texts[slot] = text
+    if (text.length <= CACHED_LENGTH_MAX) this.#texts[slot] = text
     return text
   }
 }

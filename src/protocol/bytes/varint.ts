@@ -1,6 +1,6 @@
 // Signed varints, as in Kafka's records: zigzag, then seven bits per byte, the least significant first.
 
-const NONE: Buffer = Buffer.alloc(0)
+const EMPTY_BUFFER: Buffer = Buffer.alloc(0)
 
 /** Size of the varint of a 32-bit integer. */
 export function varintBytes(value: number): number {
@@ -18,7 +18,7 @@ export function putVarint(target: Buffer, at: number, value: number): number {
 
 /** Reads varints, and fields that begin with their length. After invalid data it is at the end, and returns 0. */
 export class VarintReader {
-  buffer = NONE
+  buffer = EMPTY_BUFFER
   at = 0
   end = 0
   isDamaged = false

@@ -4,7 +4,7 @@ import { jsonCall } from './calls.ts'
 /** The digest of a key that the catalogue has deleted. */
 export const DELETED_DIGEST = 'deleted'
 
-/** Keys that are imported into the catalogue, or resolved, in one turn. Each can need two writes. */
+/** Number of keys that are imported into the catalogue, or resolved, in one turn. Each can need two writes. */
 export const KEYS_PER_COMMIT = 250
 
 /** A digest of one broker group's value for a catalogue key, without its secrets. */
@@ -41,7 +41,7 @@ export type Resolution = (typeof RESOLUTIONS)[number]
 
 /** Request to import a broker group's tables into the catalogue. The command repeats it until it is done. */
 export type AdoptCall = {
-  /** Id of the command's execution, equal in all its calls. */
+  /** Id of this run of the import command; the same in all its calls. */
   readonly run: number
   readonly keeper: string
   /** Whether the broker group first leaves another catalogue. */
@@ -92,7 +92,7 @@ export const RESOLVE_DISPUTES = jsonCall(
   () => ({}),
 )
 
-/** Names a new keeper group. With `isForced`, the former one is not asked, and a conflicting copy is dropped. */
+/** Request to set a new keeper group. With `isForced`, the old one is not asked; a conflicting copy is dropped. */
 export const SET_KEEPER = jsonCall(
   RequestCode.TERN_SET_KEEPER,
   (fields) => ({ keeper: fields.text('keeper'), isForced: fields.flag('isForced') }),

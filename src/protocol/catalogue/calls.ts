@@ -8,11 +8,11 @@ import { type CataloguePosition, readPage, readPosition } from './entry.ts'
 import { readOverview } from './overview.ts'
 import { readStatus } from './status.ts'
 
-/** How far a broker group's leader, or a watcher, has applied the catalogue. */
+/** How far a follower of the catalogue (a broker group's leader, or another watching process) has applied it. */
 export type FollowerReport = {
   readonly name: string
   readonly isGroup: boolean
-  /** The follower's address. Empty for a watcher that no catalogue change waits for. */
+  /** The catalogue follower's address. Empty for a follower that catalogue changes do not wait for. */
   readonly address: string
   readonly applied: number
   readonly isCleared: boolean
@@ -23,7 +23,7 @@ export type FollowerReport = {
 export type ReadCall = {
   readonly from: CataloguePosition
   readonly kinds?: readonly string[] | undefined
-  /** The feature level that a watcher supports. Without it, a 0.12.0 keeper group reports level 7 instead of 8. */
+  /** Highest feature level that the caller supports. Without it, a 0.12.0 keeper group reports level 7 instead of 8. */
   readonly level?: number | undefined
   readonly waitMs: number
   readonly report?: FollowerReport | undefined
@@ -41,7 +41,7 @@ export type CatalogueHead = {
 
 export type AwaitCall = { readonly revision: number; readonly isForAll: boolean }
 
-/** Result of waiting for a revision. `missed` names the groups and watchers that may serve clients without it. */
+/** Result of waiting for a catalogue revision to spread. `missed`: followers that may serve clients without it. */
 export type AwaitResult = { readonly missed: readonly string[] }
 
 /** Request in which the keeper group's leader, at `address`, asks a broker for a catalogue revision. */
@@ -106,7 +106,7 @@ export const LIST_CATALOGUE = jsonCall(
   readPage,
 )
 
-/** Returns the format of a request whose body and result are JSON objects. */
+/** Defines a broker-to-broker request whose body and result are JSON objects. */
 export function jsonCall<Call, Result>(
   code: number,
   readCall: (fields: JsonFields) => Call,

@@ -7,13 +7,13 @@ export type ClusterEntry = {
   readonly id: string
   /** The broker group whose leader decides catalogue changes. Writing another name hands that role over. */
   readonly keeper: string
-  /** The feature level that a program needs to follow the catalogue. A group with RocketMQ slaves has a lower one. */
+  /** The feature level that a broker needs to follow the catalogue. A group with RocketMQ slaves has a lower level. */
   readonly level: number
-  /** The broker group whose clients keep their cluster when a protocol expands to all groups. Default: `keeper`. */
+  /** The broker group that served Kafka and similar protocols before all groups did. Default: `keeper`. */
   readonly first?: string | undefined
 }
 
-/** From this catalogue level, all broker groups serve the protocols that only the first group served before. */
+/** From this feature level of the catalogue, all broker groups serve every protocol. Below it, only one serves some. */
 export const SPANNING_LEVEL = 8
 
 /** Cluster-wide data of the catalogue. Has one entry, with the empty key. */
@@ -27,7 +27,7 @@ export const CLUSTER: EntryKind<ClusterEntry> = {
   }),
 }
 
-/** @throws MqError notSupported if the page names a level above that of this program */
+/** @throws MqError notSupported if the catalogue page needs a higher feature level than this release has */
 export function checkLevel({ entries }: Pick<CataloguePage, 'entries'>): void {
   const level =
     valueIn(

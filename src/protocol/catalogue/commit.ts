@@ -3,7 +3,7 @@ import { type CataloguePosition, type EntryKind, type EntryWrite, readPosition, 
 
 export const COMMIT_WRITES_MAX = 1000
 
-/** The revision of a key, or of its tombstone, when it was read. 0 if it had none. */
+/** A key that a commit depends on, and the revision of its entry or tombstone when read. 0 if it had neither. */
 export type KeyRead = { readonly kind: string; readonly key: string; readonly revision: number }
 
 /** A catalogue transaction: writes that happen together, and only if nothing that was read has changed. */
@@ -17,7 +17,7 @@ export type Commit = {
 /** Result of a commit, with the catalogue's newest revision. After a conflict, nothing was written. */
 export type CommitResult = { readonly revision: number; readonly isConflict: boolean }
 
-/** @param value undefined for a deletion */
+/** Builds the write of one catalogue key. @param value undefined for a deletion */
 export function writeOf<Value>(kind: EntryKind<Value>, key: string, value: Value | undefined): EntryWrite {
   if (value !== undefined) return { kind: kind.name, key, text: JSON.stringify(value) }
   return { kind: kind.name, key, text: undefined, isKept: kind.keepsDeletions || undefined }

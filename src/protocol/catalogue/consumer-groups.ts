@@ -21,7 +21,7 @@ export const CONSUMER_GROUPS: EntryKind<ConsumerGroupEntry> = {
   read: (fields) => consumerGroupEntry(readSubscriptionGroupConfig(fields), fields.texts('unreadable')),
 }
 
-/** Offsets that a broker group must still delete. `deletedMs` makes a second deletion differ from the first. */
+/** A deleted consumer group whose offsets a broker group still has. `deletedMs` tells repeated deletions apart. */
 type LeftoverOffsets = { readonly consumerGroup: string; readonly group: string; readonly deletedMs: number }
 
 /** Offsets of deleted consumer groups at a broker group that was down. That group deletes them, then the entry. */

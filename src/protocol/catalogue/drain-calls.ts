@@ -26,7 +26,7 @@ export interface CopyProgress {
 
 export interface RemainsQuery {
   readonly feeds: readonly WantedTopic[]
-  /** No client may have sent a message for this long. */
+  /** The broker group counts as idle only if no client has sent it a message for this long. */
   readonly quietMs: number
 }
 
@@ -46,27 +46,27 @@ export const GET_OBSTACLES: DrainCall<object, DrainObstacles> = drainCall(
 )
 
 /** Returns the consumer groups of the given topics. */
-export const GET_READERS: DrainCall<{ topics: string[] }, TopicReaders> = drainCall(
+export const GET_CONSUMER_GROUPS: DrainCall<{ topics: string[] }, TopicReaders> = drainCall(
   RequestCode.TERN_GET_READERS,
   (fields) => ({ topics: fields.texts('topics') }),
   readReaders,
 )
 
-/** Gives consumer groups an offset in the queues in which they have none. */
+/** Gives consumer groups an offset in those queues of a topic in which they have none. */
 export const ADD_READERS: DrainCall<TopicReaders, object> = drainCall(
   RequestCode.TERN_ADD_READERS,
   readReaders,
   readEmptyObject,
 )
 
-export const GET_COPIES: DrainCall<{ group: string }, CopyProgress> = drainCall(
+export const GET_COPY_PROGRESS: DrainCall<{ group: string }, CopyProgress> = drainCall(
   RequestCode.TERN_GET_COPIES,
   (fields) => ({ group: fields.text('group') }),
   (fields) => ({ feeds: fields.objects('feeds', readWantedTopic), outboxed: fields.integer('outboxed') }),
 )
 
 /** Returns one sentence for each thing that would be lost by removing the broker group. */
-export const GET_REMAINS: DrainCall<RemainsQuery, { remains: string[] }> = drainCall(
+export const GET_REMAINING_DATA: DrainCall<RemainsQuery, { remains: string[] }> = drainCall(
   RequestCode.TERN_GET_REMAINS,
   (fields) => ({ feeds: fields.objects('feeds', readWantedTopic), quietMs: fields.integer('quietMs') }),
   (fields) => ({ remains: fields.texts('remains') }),

@@ -8,7 +8,7 @@ export type SubstituteQueues = {
   readonly from: string
   readonly topic: string
   readonly to: string
-  /** Whether the drain has added these queues. `isOpen` is whether it has made them writable. */
+  /** Whether the drain has created these substitute queues. `isOpen` is whether it has made them writable. */
   readonly isNew: boolean
   readonly isOpen: boolean
 }

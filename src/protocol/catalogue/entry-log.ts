@@ -14,7 +14,7 @@ import {
 const PAGE_ENTRIES_MAX = 500
 const PAGE_CHARS_MAX = 256 * 1024
 
-/** @throws MqError badBody */
+/** Parses the JSON value of a catalogue write. @throws MqError badBody */
 export function valueIn<Value>(kind: EntryKind<Value>, write: EntryWrite | undefined): Value | undefined {
   if (write?.text === undefined) return undefined
   const path = `${kind.name} ${write.key}`
@@ -29,12 +29,12 @@ export function valueIn<Value>(kind: EntryKind<Value>, write: EntryWrite | undef
 /** A copy of the catalogue in memory. Values stay text, so that fields and kinds of later releases survive. */
 export class EntryLog {
   position: CataloguePosition = EMPTY_POSITION
-  readonly #kinds = new Map<string, Map<string, Entry>>()
+  readonly #entriesByKind = new Map<string, Map<string, Entry>>()
   /** Entries in revision order. Up to half of them may be obsolete (replaced or pruned). */
-  #ordered: Entry[] = []
-  /** The replaced and pruned entries in `#ordered`. Finding them by their keys would block the event loop. */
-  readonly #obsolete = new Set<Entry>()
-  readonly #values = new WeakMap<Entry, unknown>()
+  #entriesByRevision: Entry[] = []
+  /** The replaced and pruned entries in `#entriesByRevision`. A search by key would block the event loop. */
+  readonly #obsoleteEntries = new Set<Entry>()
+  readonly #parsedValues = new WeakMap<Entry, unknown>()
 
   /** Whether this copy is a consistent snapshot: it equals the catalogue as of the copy's revision. */
   get isConsistent(): boolean {
@@ -43,39 +43,39 @@ export class EntryLog {
 
   /** Returns the entry of a key, even if it is a tombstone. */
   entry(kind: string, key: string): Entry | undefined {
-    return this.#kinds.get(kind)?.get(key)
+    return this.#entriesByKind.get(kind)?.get(key)
   }
 
   /** Returns all entries of a kind, including tombstones. */
   entriesOf(kind: string): Iterable<Entry> {
-    return this.#kinds.get(kind)?.values() ?? []
+    return this.#entriesByKind.get(kind)?.values() ?? []
   }
 
   /** Returns a key's parsed value: the same object until the entry changes. */
   get<Value>(kind: EntryKind<Value>, key: string): Value | undefined {
     const entry = this.entry(kind.name, key)
     if (!entry) return undefined
-    if (!this.#values.has(entry)) this.#values.set(entry, valueIn(kind, entry))
-    return this.#values.get(entry) as Value | undefined
+    if (!this.#parsedValues.has(entry)) this.#parsedValues.set(entry, valueIn(kind, entry))
+    return this.#parsedValues.get(entry) as Value | undefined
   }
 
   /** Yields all keys and values of a kind. Values that `get` has not cached are parsed and not kept. */
   *all<Value>(kind: EntryKind<Value>): Generator<[string, Value]> {
     for (const entry of this.entriesOf(kind.name)) {
-      const value = (this.#values.get(entry) as Value | undefined) ?? valueIn(kind, entry)
+      const value = (this.#parsedValues.get(entry) as Value | undefined) ?? valueIn(kind, entry)
       if (value !== undefined) yield [entry.key, value]
     }
   }
 
   /** All entries and tombstones, by revision. */
   entries(): Entry[] {
-    if (this.#obsolete.size > 0) this.#compact()
-    return [...this.#ordered]
+    if (this.#obsoleteEntries.size > 0) this.#compact()
+    return [...this.#entriesByRevision]
   }
 
   /** Returns the page of entries after a revision. @param kinds default: all */
   pageAfter(after: number, kinds?: readonly string[]): CataloguePage {
-    const ordered = this.#ordered
+    const ordered = this.#entriesByRevision
     const entries: Entry[] = []
     let chars = 0
     const first = firstIndex(0, ordered.length, (index) => (ordered[index] as Entry).revision > after)
@@ -105,39 +105,39 @@ export class EntryLog {
     for (const entry of page.entries) if (entry.revision > this.position.revision) this.add(entry)
     if (page.position.pruned > this.position.pruned) this.#prune(page.position.pruned)
     this.position = page.position
-    if (this.#obsolete.size * 2 > this.#ordered.length) this.#compact()
+    if (this.#obsoleteEntries.size * 2 > this.#entriesByRevision.length) this.#compact()
   }
 
   /** Adds an entry, whose revision must be higher than all before. */
   add(entry: Entry): void {
-    const ofKind = this.#kinds.get(entry.kind) ?? new Map<string, Entry>()
+    const ofKind = this.#entriesByKind.get(entry.kind) ?? new Map<string, Entry>()
     const replaced = ofKind.get(entry.key)
-    if (replaced) this.#obsolete.add(replaced)
-    this.#kinds.set(entry.kind, ofKind.set(entry.key, entry))
-    this.#ordered.push(entry)
+    if (replaced) this.#obsoleteEntries.add(replaced)
+    this.#entriesByKind.set(entry.kind, ofKind.set(entry.key, entry))
+    this.#entriesByRevision.push(entry)
   }
 
   #isLive(entry: Entry): boolean {
-    return !this.#obsolete.has(entry)
+    return !this.#obsoleteEntries.has(entry)
   }
 
   #prune(upTo: number): void {
-    for (const entry of this.#ordered) {
+    for (const entry of this.#entriesByRevision) {
       if (entry.revision > upTo || !isPrunable(entry) || !this.#isLive(entry)) continue
-      this.#kinds.get(entry.kind)?.delete(entry.key)
-      this.#obsolete.add(entry)
+      this.#entriesByKind.get(entry.kind)?.delete(entry.key)
+      this.#obsoleteEntries.add(entry)
     }
   }
 
   #compact(): void {
-    this.#ordered = this.#ordered.filter((entry) => this.#isLive(entry))
-    this.#obsolete.clear()
+    this.#entriesByRevision = this.#entriesByRevision.filter((entry) => this.#isLive(entry))
+    this.#obsoleteEntries.clear()
   }
 
   #clear(): void {
-    this.#kinds.clear()
-    this.#ordered = []
-    this.#obsolete.clear()
+    this.#entriesByKind.clear()
+    this.#entriesByRevision = []
+    this.#obsoleteEntries.clear()
     this.position = EMPTY_POSITION
   }
 }

@@ -4,7 +4,7 @@ import type { JsonFields } from '../json/json-fields.ts'
 export interface EntryKind<Value> {
   /** The kind's stored name. It contains no colon. */
   readonly name: string
-  /** Whether its tombstones are never pruned, because a broker that missed one would grant access. Default: false. */
+  /** Whether its tombstones are never pruned, as a broker that missed a deletion would grant access. Default: false. */
   readonly keepsDeletions?: boolean
   /** @throws MqError badBody */
   read(fields: JsonFields): Value
@@ -15,7 +15,7 @@ export type EntryWrite = {
   readonly key: string
   /** The value as JSON. Undefined in a tombstone. */
   readonly text: string | undefined
-  /** Marks a tombstone of a kind with `keepsDeletions`. */
+  /** Whether this tombstone is never pruned, because its entry kind has `keepsDeletions`. */
   readonly isKept?: true | undefined
 }
 
@@ -28,13 +28,13 @@ export type CataloguePosition = {
   /** The revision after which the next page begins. */
   readonly revision: number
   /**
-   * The catalogue's newest revision when the page was read. Until the copy reaches it, it can lack older values of keys
-   * that changed again.
+   * The catalogue's newest revision when the page was read. A copy is a consistent snapshot only once it has reached
+   * this revision.
    */
   readonly head: number
   /** Random id of the keeper group's leadership period in which `head` was written. */
   readonly epoch: string
-  /** Tombstones up to this revision are gone. */
+  /** The revision up to which the catalogue's tombstones have been pruned. */
   readonly pruned: number
 }
 

@@ -13,7 +13,7 @@ export interface ReportedMember {
   readonly isUp: boolean
   /** Whether the member votes. False while it is down. */
   readonly isVoting: boolean
-  /** Whether it votes, and has the whole log and all segments. */
+  /** Whether the member votes, and has the whole log and all segments. */
   readonly isInSync: boolean
   readonly problem: string
 }
@@ -33,9 +33,9 @@ export interface GroupReport extends GroupState {
   readonly safeguards?: Safeguards | undefined
   /** The durability and security settings that were changed at run time, which new members copy. */
   readonly copied?: Safeguards | undefined
-  /** Bytes that a joining member must still copy. Without one, the size of the leader's messages. */
+  /** Bytes that a joining member must still copy. If no member is joining, the size of the leader's messages. */
   readonly bytesLeft: number
-  /** The joining members of cancelled moves, once the cancellation has reached this leader. */
+  /** The members that were joining in a member move that has been cancelled, as far as this leader knows. */
   readonly cancelled: readonly string[]
   /** What the current member move waits for. Empty if there is none. */
   readonly waitsFor: string

@@ -13,7 +13,7 @@ export type GroupMember = {
   readonly zone: string
 }
 
-/** A broker group in the catalogue. It names no leader, so that elections do not depend on the keeper group. */
+/** A broker group in the catalogue. Its leader is not stored, so that elections do not depend on the keeper group. */
 export type GroupEntry = {
   readonly state: (typeof GROUP_STATES)[number]
   readonly isRaft: boolean

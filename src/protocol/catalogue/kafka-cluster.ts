@@ -2,7 +2,7 @@ import type { FormatFeature } from '../../base/release.ts'
 import { SPANNING_LEVEL } from './cluster.ts'
 import type { EntryKind } from './entry.ts'
 
-/** Lets a broker group join a Kafka cluster of several groups. Both it and the catalogue need this level. */
+/** The format feature for a Kafka cluster of several broker groups. The group and the catalogue need its level. */
 export const KAFKA_MEMBERSHIP: FormatFeature = { name: 'kafka-cluster', level: SPANNING_LEVEL }
 
 export type KafkaClusterEntry = {

@@ -4,22 +4,22 @@ import type { EntryKind } from './entry.ts'
 import { readSafeguards, type Safeguards } from './safeguards.ts'
 
 /** Part of the error text when an operator tries to remove a machine that is still running. */
-export const MACHINE_RUNS = 'runs, and would register again'
+export const MACHINE_RUNNING_TEXT = 'runs, and would register again'
 
 /** Distance between the ports of two brokers on a machine: room for the VIP port, replication and other protocols. */
 export const PORT_DISTANCE = 10
 
-/** Settings on which all members of a broker group must agree. For a missing one, a machine uses its own. */
+/** Settings on which all members of a broker group must agree. If one is missing, each machine uses its own value. */
 export type GroupTraits = {
   readonly brokerClusterName?: string | undefined
-  /** Default: the name of the group. */
+  /** The name of the Raft group. Default: the broker group's name. */
   readonly dLegerGroup?: string | undefined
   readonly mappedFileSizeCommitLog?: number | undefined
-  /** Whether this is the one broker group that serves the single-group protocols below `SPANNING_LEVEL`. */
+  /** Whether this broker group serves the protocols that only one group can serve at older feature levels. */
   readonly isFirst: boolean
 }
 
-/** A broker that a machine runs. A new assignment begins with an empty store. */
+/** A broker that the catalogue assigns to a machine. A newly assigned broker starts with an empty store. */
 export type Assignment = {
   readonly group: string
   /** The member's `dLegerSelfId`. Empty outside of Raft groups. */
@@ -42,13 +42,13 @@ export type Machine = {
   readonly zone: string
   /** The host at which brokers on other machines reach this machine. */
   readonly host: string
-  /** The first broker's port for other group members. 0: free ports are used, so groups cannot span machines. */
+  /** The Raft port of the machine's first broker. With 0, free ports are used, so groups cannot span machines. */
   readonly peerPort: number
   /** Address of the machine's NameServer, with which all brokers of the catalogue register. */
   readonly namesrvAddr?: string | undefined
   /** The durability and security settings with which the machine's new brokers start. */
   readonly safeguards?: Safeguards | undefined
-  /** The safeguards set by flags and environment variables. At each start, they override run-time changes. */
+  /** Durability and security settings from flags and the environment. At each start, they override run-time changes. */
   readonly overrides?: Safeguards | undefined
   readonly state: 'active' | 'draining'
   readonly lastSerial: number
@@ -98,8 +98,8 @@ export function readTraits(fields: JsonFields): GroupTraits {
 }
 
 /**
- * Returns the port slot for a machine's next broker. Slot 0 is free only on an empty machine, because a remaining
- * broker takes over its ports.
+ * Returns the port slot for a machine's next broker. Only an empty machine gives out slot 0, because a remaining broker
+ * inherits that slot's ports.
  */
 export function freeSlot({ members }: Pick<Machine, 'members'>): number {
   const taken = new Set(members.map(({ slot }) => slot))
@@ -113,7 +113,7 @@ export function peerAddressOf({ host, peerPort }: Pick<Machine, 'host' | 'peerPo
   return endpointText({ host, port: peerPort && peerPort + PORT_DISTANCE * slot })
 }
 
-/** Returns the machine with one more member, in its `freeSlot`. */
+/** Returns the machine's entry with one more broker, which gets a free port slot. */
 export function withMember(
   machine: Machine,
   member: Omit<Assignment, 'problem' | 'serial' | 'slot'>,

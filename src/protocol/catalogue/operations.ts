@@ -5,7 +5,7 @@ const STATES = ['running', 'cancelling', 'done', 'cancelled'] as const
 
 /** A change of the cluster that takes several steps, such as the drain of a machine. */
 export interface Operation {
-  /** Name of its `OperationType`. */
+  /** The name of the operation's `OperationType`. */
   readonly type: string
   readonly title: string
   readonly state: (typeof STATES)[number]
@@ -38,7 +38,7 @@ export function machineLock(name: string): string {
   return `machine ${name}`
 }
 
-/** Whether the last operation on a group was a cancelled attempt to add it. Its brokers are then about to be stopped. */
+/** Whether a broker group's last operation was a cancelled attempt to add it, so that its brokers will be stopped. */
 export function isCancelledGroup(operations: Iterable<[string, Operation]>, group: string): boolean {
   const own = [...operations].filter(([, { changes }]) => changes.includes(groupLock(group)))
   const last = own.sort(([one], [other]) => Number(other) - Number(one))[0]?.[1]
@@ -55,7 +55,7 @@ export interface OperationProgress {
   readonly waitsFor: readonly string[]
 }
 
-/** An operation as the tools show it. It has no `progress` before its first step at the present leader. */
+/** A cluster operation as admin tools show it. `progress` is missing until the current leader has run a step. */
 export interface OperationStatus extends Omit<Operation, 'plan'> {
   readonly id: number
   readonly progress?: OperationProgress | undefined

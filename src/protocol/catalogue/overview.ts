@@ -26,9 +26,9 @@ export type CatalogueOverview = {
   readonly clusterId: string
   readonly keeper: string
   readonly revision: number
-  /** Why a broker outside the keeper group has responded instead. Otherwise empty. */
+  /** Why the keeper group did not provide this overview, if another broker has responded instead. Otherwise empty. */
   readonly problem: string
-  /** `leader` is `host:port`, or empty. Only the groups of a Kafka cluster have `slots`. */
+  /** The cluster's broker groups. `leader` is `host:port`, or empty. Only groups in a Kafka cluster have `slots`. */
   readonly groups: readonly (GroupEntry &
     FollowerState & { readonly leader: string; readonly slots?: SlotCounts })[]
   readonly watchers: readonly (FollowerState & { readonly address: string })[]

@@ -40,7 +40,7 @@ export function hasQueue(entry: TopicEntry, { group, queueId }: PartitionLocatio
   return share !== undefined && queueId < queueCountOf(share)
 }
 
-/** The partitions whose numbers are fixed. A group's import or a drain adds queues without numbering them. */
+/** The ranges of a topic's numbered partitions. Queues added by a group's import or a drain have no numbers. */
 export function partitionRangesOf({ partitions, shares }: TopicEntry): readonly PartitionRange[] {
   const first = shares[0] as Share
   return partitions ?? [{ group: first.group, firstQueue: 0, count: queueCountOf(first) }]

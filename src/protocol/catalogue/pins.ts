@@ -5,7 +5,7 @@ import type { TopicEntry } from './topics.ts'
 
 /** Records that clients depend on a topic's partition numbers, so that these must not change. */
 export type Pin = {
-  /** The id of the topic's entry. A pin with another id has no effect. */
+  /** The id of the pinned topic's catalogue entry. The pin has no effect on a topic with another id. */
   readonly id: string
   /** Whether the topic stores Kafka batches unsplit by default, at all broker groups. */
   readonly hasWholeBatches: boolean
@@ -27,8 +27,8 @@ export function pinOf(catalogue: EntryReader, name: string, entry: TopicEntry | 
 }
 
 /**
- * Returns a test of whether clients depend on a topic's partition numbers at a broker group, even a removed one. Kafka
- * clients are refused a topic with queues outside their cluster, so they have never seen those numbers.
+ * Returns a test of whether a topic's partition numbers are pinned at a broker group, even a removed one. Groups
+ * outside the Kafka cluster do not count, because Kafka clients cannot use a topic with queues there.
  */
 export function hasFixedNumbersAt(
   catalogue: EntryReader,

@@ -20,7 +20,7 @@ import {
 import { CLUSTER } from './cluster.ts'
 import { CONSUMER_GROUPS, LEFTOVER_OFFSETS } from './consumer-groups.ts'
 import { DISPUTES } from './disputes.ts'
-import { GET_COPIES, GET_OBSTACLES, GET_READERS, GET_REMAINS } from './drain-calls.ts'
+import { GET_CONSUMER_GROUPS, GET_COPY_PROGRESS, GET_OBSTACLES, GET_REMAINING_DATA } from './drain-calls.ts'
 import { SUBSTITUTES } from './drains.ts'
 import type { EntryKind } from './entry.ts'
 import { valueIn } from './entry-log.ts'
@@ -53,7 +53,12 @@ const CALLS: Readonly<Record<string, Pick<PeerCall<unknown, unknown>, 'decode' |
     SET_KEEPER,
     VERSIONS: LIST_VERSIONS,
   },
-  ...{ GET_COPIES, GET_OBSTACLES, GET_READERS, GET_REMAINS },
+  ...{
+    GET_COPIES: GET_COPY_PROGRESS,
+    GET_OBSTACLES,
+    GET_READERS: GET_CONSUMER_GROUPS,
+    GET_REMAINS: GET_REMAINING_DATA,
+  },
 }
 
 const READERS: readonly (readonly [string, Reader])[] = [

@@ -1,7 +1,7 @@
 import { type JsonFields, readText } from '../json/json-fields.ts'
-import { type GroupFeatures, keepsMessagesAt } from '../model/group-features.ts'
+import { type GroupFeatures, keepsMessagesWhenFull } from '../model/group-features.ts'
 
-/** Values of the settings that protect messages or restrict access. A name that one side lacks is not compared. */
+/** The durability and security settings of a broker, by name. Comparisons skip a setting that one side lacks. */
 export type Safeguards = Readonly<Record<string, string>>
 
 /** Returns a function that ranks the listed values, weakest first. All other values rank below them. */
@@ -10,7 +10,7 @@ function rankByOrder(...values: string[]): (value: string) => number {
 }
 
 /** For each safeguard setting, a function that ranks its values. A higher rank is safer. */
-const RANKS = new Map<string, (value: string) => number>([
+const SAFETY_RANKS = new Map<string, (value: string) => number>([
   ['fileReservedTime', Number],
   ['cleanFileForciblyEnable', rankByOrder('auto', 'false')],
   ['flushDiskType', rankByOrder('SYNC_FLUSH')],
@@ -25,20 +25,20 @@ const RANKS = new Map<string, (value: string) => number>([
 ])
 
 export function safeguardsOf(settings: object): Safeguards {
-  const chosen = Object.entries(settings).filter(([name]) => RANKS.has(name))
+  const chosen = Object.entries(settings).filter(([name]) => SAFETY_RANKS.has(name))
   return Object.fromEntries(chosen.map(([name, value]) => [name, String(value)]))
 }
 
-/** The safeguards that a broker group requires of a new broker. `auto` equals `true` or `false` by feature level. */
+/** The safety settings that a new broker must match. `cleanFileForciblyEnable=auto` depends on the feature level. */
 export function requiredSafeguards(settings: object, features: GroupFeatures): Safeguards {
   const own = safeguardsOf(settings)
-  const [given, same] = keepsMessagesAt(features) ? ['false', 'auto'] : ['auto', 'true']
+  const [given, same] = keepsMessagesWhenFull(features) ? ['false', 'auto'] : ['auto', 'true']
   return own.cleanFileForciblyEnable === given ? { ...own, cleanFileForciblyEnable: same } : own
 }
 
-/** Returns the names whose offered value is less safe than the wanted one. */
+/** Returns the names of the settings whose `offered` value is less safe than the `wanted` one. */
 export function weakerSafeguards(offered: Safeguards, wanted: Safeguards): string[] {
-  return [...RANKS].flatMap(([name, rank]) => {
+  return [...SAFETY_RANKS].flatMap(([name, rank]) => {
     const [value, least] = [offered[name], wanted[name]]
     return value !== undefined && least !== undefined && rank(value) < rank(least) ? name : []
   })

@@ -17,7 +17,7 @@ interface EntryReader {
   get<Value>(kind: EntryKind<Value>, key: string): Value | undefined
 }
 
-/** A broker group's slots: owned, its fair share, and those moving from or to it. */
+/** A broker group's numbers of coordinator slots: those it owns, its fair share, and those moving from or to it. */
 export type SlotCounts = { readonly owned: number; readonly share: number; readonly moving: number }
 
 /** Plans slot moves so that each broker group owns an equal share. All groups compute the same shares. */
@@ -29,7 +29,7 @@ export class SlotPlan {
   /** Numbers of the broker groups that get a share of the slots, ascending. */
   readonly eligibleGroups: readonly number[]
 
-  /** @param groups the names of all broker groups in the Kafka cluster, and perhaps of others */
+  /** @param groups broker group names. They must include all groups in the Kafka cluster */
   constructor(entries: EntryReader, groups: Iterable<string>) {
     const active: { number: number; takesTopics: boolean }[] = []
     for (const name of groups) {
@@ -74,7 +74,7 @@ export class SlotPlan {
     return slotOwnersOf(this.map).flatMap(({ owner }, slot) => (owner === group ? slot : []))
   }
 
-  /** The slots whose state a group must keep. */
+  /** The slots whose state a broker group must keep: those it owns, and those whose state it has yet to hand over. */
   heldBy(group: number): Set<number> {
     return new Set([
       ...this.ownedBy(group),
@@ -91,7 +91,7 @@ export class SlotPlan {
       .filter(({ slots }) => slots.length > 0)
   }
 
-  /** The moves that a group can begin next, of which it may choose one. Slots without an owner come first. */
+  /** The slot moves that a broker group can choose from for its next move. Slots without an owner come first. */
   movesFor(group: number): SlotTransfer[] {
     const owners = slotOwnersOf(this.map).map(({ owner }) => owner)
     for (const { slots, to } of this.map.moves) for (const slot of slots) owners[slot] = to
@@ -113,7 +113,7 @@ export class SlotPlan {
   }
 }
 
-/** Builds the slot plan. @param draft reads the values within an edit, so that it conflicts if they change */
+/** Builds the slot plan. @param draft a catalogue edit to read through, which then conflicts if the values change */
 export function planOf(
   catalogue: EntryReader & { all(kind: EntryKind<unknown>): Iterable<[string, unknown]> },
   draft: EntryReader = catalogue,
@@ -124,7 +124,7 @@ export function planOf(
   )
 }
 
-/** Gives slots an owner, and their next epoch. */
+/** Returns the slot map with these slots assigned to `owner`, and their epochs incremented. */
 export function withOwner(map: SlotMap, slots: readonly number[], owner: number): SlotMap {
   const changed = new Set(slots)
   const runs: (SlotOwnership & { count: number })[] = []

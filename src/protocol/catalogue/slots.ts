@@ -11,7 +11,7 @@ export const NO_OWNER = -1
 
 export type SlotOwnership = { readonly owner: number; readonly epoch: number }
 
-/** Slots whose state is at the broker group `from` and must leave it. No group serves them meanwhile. */
+/** Slots whose coordinator state must be moved away from the broker group `from`. No group serves them meanwhile. */
 export type SlotTransfer = { readonly from: number; readonly slots: readonly number[] }
 
 /** A transfer of slots to the broker group `to`. `serial` differs for each attempt. */
@@ -24,7 +24,7 @@ export type SlotMap = {
   readonly moves: readonly SlotMove[]
   /** State that broker groups had before they joined the Kafka cluster, and must hand to the slots' owners. */
   readonly merges: readonly SlotTransfer[]
-  /** The broker groups that have recorded their entry in `merges`, or need none. */
+  /** The broker groups that have added their pre-cluster state to `merges`, or have no such state. */
   readonly declared: readonly number[]
   /** The serial number of the last move. */
   readonly serial: number
@@ -55,7 +55,7 @@ export const SLOTS: EntryKind<SlotMap> = {
   }),
 }
 
-/** FNV-1a over the UTF-16 units, folded to ten bits by Fibonacci hashing. It is part of the stored format. */
+/** Hashes a Kafka group or transactional id to a slot: FNV-1a over UTF-16, then Fibonacci hashing. Must not change. */
 export function slotOf(id: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < id.length; at++) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193)

@@ -7,10 +7,10 @@ export const CATALOGUE_NAMESPACE = 'TERNMQ_CATALOGUE'
 /** Start of each error with which a broker refuses requests until it has caught up with the catalogue. */
 export const WAITS_FOR_CATALOGUE = 'this broker waits for the catalogue'
 
-/** Start of the problem text of a leader that reaches another leader only through a follower. */
-export const NO_LINK = 'cannot reach'
+/** Start of the problem text of a leader that can reach another group's leader only through a follower. */
+export const CANNOT_REACH_TEXT = 'cannot reach'
 
-export const NAMESRV_WAITS = 'this NameServer waits for the users of the catalogue'
+export const NAMESRV_WAITING_TEXT = 'this NameServer waits for the users of the catalogue'
 
 /** What one broker reports about itself, in or outside a catalogue. Unknown texts are empty. */
 export type CatalogueStatus = {

@@ -1,7 +1,7 @@
 import { type JsonFields, readText } from '../json/json-fields.ts'
 import type { EntryKind } from './entry.ts'
 
-/** The queues that one broker group has of a topic. */
+/** One broker group's part of a topic: the queues that the group has of it. */
 export type Share = {
   readonly group: string
   readonly read: number
@@ -28,9 +28,9 @@ export type TopicEntry = TopicSettings & {
   readonly id: string
   /** The topic's queues per broker group: at least one entry, in the order in which the groups got the topic. */
   readonly shares: readonly Share[]
-  /** The queues of the partitions, from partition 0. Default: the queues of the first share. */
+  /** The queue of each partition, as ranges from partition 0. Default: the queues of the first broker group. */
   readonly partitions?: readonly PartitionRange[] | undefined
-  /** When a client created the topic by using it. */
+  /** The time at which the topic was auto-created, if a client created it by using it. */
   readonly autoCreatedMs?: number | undefined
 }
 
@@ -50,12 +50,12 @@ export const TOPICS: EntryKind<TopicEntry> = {
   }),
 }
 
-/** Stream and dead-letter topics that broker groups create by themselves. Each group only lists its share here. */
+/** Stream and dead-letter topics that broker groups create locally. Each group lists only its own queues here. */
 export const ANNOUNCED_TOPICS: EntryKind<TopicEntry> = { name: 'announced-topic', read: TOPICS.read }
 
 /**
- * Deletion orders, as tombstones by `shareKey`. Each lets one broker group delete the messages of one topic id. A new
- * topic of that name has another key, so a group that was down still finds the deletion.
+ * Tombstones, by `shareKey`, that each tell one broker group to delete the messages of one topic id. A new topic of the
+ * same name has another key, so a group that was down still finds the deletion.
  */
 export const DELETED_SHARES: EntryKind<object> = { name: 'share', read: () => ({}) }
 

@@ -14,7 +14,7 @@ export type VhostSettings = {
   readonly defaultQueueType: (typeof QUEUE_TYPES)[number]
   /** `max-connections` and `max-queues`. Negative or absent: no limit. */
   readonly limits: Readonly<Record<string, number>>
-  /** Whether the virtual host cannot be deleted. All flags need `QUEUE_RULES`, and are stored only if true. */
+  /** Whether the virtual host cannot be deleted. Its flags need the feature `QUEUE_RULES`; false is not stored. */
   readonly isProtected?: boolean
   /** The virtual host's tracing flag. It has no effect, but tools that have set it expect to read it back. */
   readonly isTraced?: boolean
@@ -29,7 +29,7 @@ export type VhostEntry = {
   /** The virtual host's id. It changes only when the virtual host is deleted. */
   readonly id: string
   readonly group: string
-  /** Undefined if the virtual host `/` is deleted. Its entry stays, because it also says where sessions are kept. */
+  /** The vhost's settings. Undefined if `/` was deleted: its entry stays, as it also says where sessions are kept. */
   readonly settings?: VhostSettings | undefined
   /** The virtual host's exchanges, bindings and policies at its last move to another broker group, as JSON. */
   readonly carried?: string | undefined
@@ -58,8 +58,8 @@ export const VHOSTS: EntryKind<VhostEntry> = {
 }
 
 /**
- * Returns the broker group that serves a virtual host, unless the client's own group disputes that. `/` is at the
- * keeper group until its first use records it.
+ * Returns the broker group that serves a virtual host; in an unresolved conflict, the first group that claims it. `/`
+ * defaults to the keeper group.
  */
 export function groupOfVhost(copy: Pick<EntryLog, 'get'>, name: string): string | undefined {
   return (

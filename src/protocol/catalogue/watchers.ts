@@ -1,6 +1,6 @@
 import type { EntryKind } from './entry.ts'
 
-/** A process other than a broker group that follows some entry kinds. Stored so the next keeper waits for it too. */
+/** A process, other than a broker, that follows some catalogue entry kinds. Stored so a new keeper waits for it too. */
 export type WatcherEntry = { readonly address: string; readonly kinds: readonly string[] }
 
 /** The processes that watch the catalogue, by name. */

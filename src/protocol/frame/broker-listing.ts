@@ -4,8 +4,8 @@
 import type { Endpoint } from '../../base/host.ts'
 import { JsonFields } from '../json/json-fields.ts'
 
-/** Request field with both ends of the connection as the client sees them. It asks for `LISTING_FIELD`. */
-export const ENDS_FIELD = 'connectionEnds'
+/** Request field with the connection's two addresses as the client sees them. It asks for `LISTING_FIELD`. */
+export const CONNECTION_ENDS_FIELD = 'connectionEnds'
 
 /** Field of a request: `true` if a broker or its dashboard sends it. */
 export const FROM_BROKER_FIELD = 'fromBroker'
@@ -22,8 +22,8 @@ export interface ListedBroker {
   readonly startId?: string | undefined
 }
 
-/** @param client `ip:port`, as in `Peer.address` */
-export function endsText(client: string, server: Endpoint | undefined): string {
+/** Formats a connection's two addresses. @param client `ip:port`, as in `Peer.address` */
+export function connectionEndsText(client: string, server: Endpoint | undefined): string {
   return `${client} ${server?.host}:${server?.port}`
 }
 

@@ -6,7 +6,7 @@ import { RequestCode } from './request-code.ts'
  */
 export const FOR_LEADER = 'forLeader'
 
-/** Inter-group requests that a Raft follower relays to its leader only with `FOR_LEADER`. It always relays others. */
+/** Requests that a Raft follower relays to its leader only if they have the field `FOR_LEADER`. Others need none. */
 export const RELAYED_ON_DEMAND: ReadonlySet<number> = new Set([
   RequestCode.TERN_GET_CATALOGUE_STATUS,
   RequestCode.TERN_PROBE_CATALOGUE,

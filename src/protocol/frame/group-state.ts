@@ -1,24 +1,27 @@
 // Header fields with which TernMQ brokers and NameServers keep a message key on its queue while the broker group has no
 // leader (docs/decisions/0069-a-group-keeps-its-queues.md). RocketMQ servers ignore them.
 
-import { ENDS_FIELD } from './broker-listing.ts'
+import { CONNECTION_ENDS_FIELD } from './broker-listing.ts'
 import type { Request } from './request.ts'
 
-/** Field of a NameServer's response: `true` if it has no usable broker, and another NameServer may have. */
+/** Response field: `true` if this NameServer has no usable broker, so that the client should ask another one. */
 export const ISOLATED_FIELD = 'isolated'
 
-/** Field of the cluster info: the broker groups outside of a catalogue that are down and stay in the routes. */
+/** Cluster info field: the broker groups without a catalogue that are down, but whose queues stay in the routes. */
 export const DOWN_GROUPS_FIELD = 'downGroups'
 
-/** Fields of a route request from a program that can handle the queues of a group that is down. */
+/** Route request fields with which a client says that it can handle the queues of a broker group that is down. */
 export const OWN_ROUTE_FIELDS = { acceptStandardJsonOnly: 'true', acceptKeptQueues: 'true' }
 
 /** Whether a route request is from TernMQ's client, tools or brokers, which get only brokers' real addresses. */
 export function readsListedRoutes(request: Pick<Request, 'optionalText'>): boolean {
-  return (request.optionalText('acceptStandardJsonOnly') ?? request.optionalText(ENDS_FIELD)) !== undefined
+  return (
+    (request.optionalText('acceptStandardJsonOnly') ?? request.optionalText(CONNECTION_ENDS_FIELD)) !==
+    undefined
+  )
 }
 
-/** What a broker sends in its registrations and heartbeats if its group's queues stay in routes while it is down. */
+/** A broker group's state, which its brokers send to NameServers if its queues stay in the routes while it is down. */
 export interface GroupState {
   /** The cluster id of the broker's catalogue. Empty without one; undefined for 0.12.0, which does not send it. */
   readonly catalogue: string | undefined

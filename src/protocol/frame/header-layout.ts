@@ -9,7 +9,7 @@ export const HEADER_FIELDS_MAX = 256
 const LETTERS = 128
 
 /** Number of hash chains for field lookup. A field's chain is the length of its name modulo this number. */
-const NAME_LENGTHS = 32
+const HASH_CHAIN_COUNT = 32
 
 /** Values of a header outside extFields. */
 export interface HeaderValues {
@@ -30,18 +30,18 @@ export class HeaderLayout {
   readonly valueEnd = new Int32Array(HEADER_FIELDS_MAX)
   /** 1 if the value contains JSON escapes. */
   readonly escaped = new Uint8Array(HEADER_FIELDS_MAX)
-  /** Index + 1 of the fields with one-letter names, so that the V2 send header can be read without a search. */
-  readonly #letters = new Uint16Array(LETTERS)
-  /** Heads of the hash chains: index + 1 of the last field for each name length. `#before` has the links. */
-  readonly #lastOfLength = new Uint16Array(NAME_LENGTHS)
-  readonly #before = new Uint16Array(HEADER_FIELDS_MAX)
-  /** The values that were last read as text, by index. */
+  /** For each one-letter field name, the field's index + 1, so that the V2 send header is read without a search. */
+  readonly #oneLetterFields = new Uint16Array(LETTERS)
+  /** Hash chain heads: index + 1 of the last field for each name length. `#previousInChain` has the links. */
+  readonly #lastOfLength = new Uint16Array(HASH_CHAIN_COUNT)
+  readonly #previousInChain = new Uint16Array(HEADER_FIELDS_MAX)
+  /** A cache of the field values that were last decoded as text, by field index. */
   readonly texts = new DecodedTextCache()
 
   clear(): void {
     this.fieldCount = 0
     this.#lastOfLength.fill(0)
-    this.#letters.fill(0)
+    this.#oneLetterFields.fill(0)
   }
 
   /** Adds the next field. */
@@ -55,42 +55,39 @@ export class HeaderLayout {
     this.valueEnd[index] = valueEnd
     this.escaped[index] = escaped ? 1 : 0
     this.fieldCount = index + 1
-    const slot = (keyEnd - keyAt) % NAME_LENGTHS
-    this.#before[index] = this.#lastOfLength[slot] as number
+    const slot = (keyEnd - keyAt) % HASH_CHAIN_COUNT
+    this.#previousInChain[index] = this.#lastOfLength[slot] as number
     this.#lastOfLength[slot] = index + 1
   }
 
   /** Returns the index of the last field whose name may have this length; -1 if there is none. */
   lastOfLength(length: number): number {
-    return (this.#lastOfLength[length % NAME_LENGTHS] as number) - 1
+    return (this.#lastOfLength[length % HASH_CHAIN_COUNT] as number) - 1
   }
 
   /** Returns the previous field in the same name-length chain as `index`; -1 if there is none. */
   before(index: number): number {
-    return (this.#before[index] as number) - 1
+    return (this.#previousInChain[index] as number) - 1
   }
 
   /** Registers the one-letter name of the field that was added last. */
   addLetter(byte: number): void {
-    if (byte < LETTERS) this.#letters[byte] = this.fieldCount
+    if (byte < LETTERS) this.#oneLetterFields[byte] = this.fieldCount
   }
 
   /** Returns the index of the field with this one-letter ASCII name; -1 if there is none. */
   letter(charCode: number): number {
-    return (this.#letters[charCode & (LETTERS - 1)] as number) - 1
+    return (this.#oneLetterFields[charCode & (LETTERS - 1)] as number) - 1
   }
 }
 
-/** Longer headers are rare and not cached. */
+/** The longest header that is cached. Longer ones are rare. */
 const CACHED_BYTES_MAX = 1024
 
-/** Length if no header is cached. */
+/** The value of the cached length while no header is cached. */
 const NOT_CACHED = -1
 
-/**
- * How a byte may differ in another header with the same layout: not at all, as text in a string, or
- * as another digit.
- */
+/** How a header byte may differ from the cached header's: not at all, as any text in a string, or as another digit. */
 const [SAME, TEXT, DIGIT] = [0, 1, 2]
 const [QUOTE, BACKSLASH, DIGIT_0, DIGIT_9, MINUS] = [34, 92, 48, 57, 45]
 
@@ -110,7 +107,7 @@ export class CachedHeader extends HeaderLayout implements HeaderValues {
   flag = 0
   remark: string | undefined
   readonly #bytes = Buffer.alloc(CACHED_BYTES_MAX)
-  readonly #kinds = new Uint8Array(CACHED_BYTES_MAX)
+  readonly #byteKinds = new Uint8Array(CACHED_BYTES_MAX)
   /** The bytes of the header, four per word, and the bits of each word that may differ as text. */
   readonly #words = new Int32Array(CACHED_BYTES_MAX / 4)
   readonly #textBits = new Int32Array(CACHED_BYTES_MAX / 4)
@@ -144,16 +141,16 @@ export class CachedHeader extends HeaderLayout implements HeaderValues {
     this.flag = values.flag
     this.remark = values.remark
     buffer.copy(this.#bytes, 0, at, end)
-    this.#kinds.fill(SAME, 0, this.#length)
+    this.#byteKinds.fill(SAME, 0, this.#length)
     for (let index = 0; index < this.fieldCount; index++) this.#allowValueToDiffer(index)
     this.#opaqueAt = opaque.at - at
     this.#opaqueEnd = opaque.end - at
     for (let i = this.#opaqueAt; i < this.#opaqueEnd; i++)
-      if (isDigit(byteAt(this.#bytes, i))) this.#kinds[i] = DIGIT
+      if (isDigit(byteAt(this.#bytes, i))) this.#byteKinds[i] = DIGIT
     this.#cacheWords()
   }
 
-  /** Whether the header in `[at, end)` has the same layout. If so, sets `opaque` to its opaque number. */
+  /** Whether the header in `[at, end)` has the cached header's layout. If so, sets `opaque` to its request id. */
   fits(view: DataView, at: number, end: number): boolean {
     const bytes = end - at
     if (bytes !== this.#length) return false
@@ -177,7 +174,8 @@ export class CachedHeader extends HeaderLayout implements HeaderValues {
       let textBits = 0
       for (let at = 4 * i; at < 4 * i + 4; at++)
         textBits =
-          (textBits << 8) | (this.#kinds[at] === TEXT && !resemblesQuote(byteAt(this.#bytes, at)) ? 0xff : 0)
+          (textBits << 8) |
+          (this.#byteKinds[at] === TEXT && !resemblesQuote(byteAt(this.#bytes, at)) ? 0xff : 0)
       this.#textBits[i] = textBits
       this.#words[i] = int32At(this.#bytes, 4 * i)
     }
@@ -187,19 +185,19 @@ export class CachedHeader extends HeaderLayout implements HeaderValues {
     for (let i = from; i < end; i++) {
       const byte = view.getUint8(at + i)
       if (byte === this.#bytes[i]) continue
-      const kind = this.#kinds[i]
+      const kind = this.#byteKinds[i]
       if (kind === SAME || byte === QUOTE || byte === BACKSLASH || (kind === DIGIT && !isDigit(byte)))
         return false
     }
     return true
   }
 
-  /** Allows the text of a string to differ, except for its backslashes. */
+  /** Lets a field's value differ from the cached header's, except for its backslashes. */
   #allowValueToDiffer(index: number): void {
     const [at, end] = [this.valueAt[index] as number, this.valueEnd[index] as number]
     if (this.#bytes[at - 1] !== QUOTE) return
     for (let i = at; i < end; i++)
-      if (this.#bytes[i] !== BACKSLASH && this.#bytes[i] !== QUOTE) this.#kinds[i] = TEXT
+      if (this.#bytes[i] !== BACKSLASH && this.#bytes[i] !== QUOTE) this.#byteKinds[i] = TEXT
   }
 
   /** Parses the opaque number at its cached position, like `JsonScan.integerValue`. */
@@ -214,8 +212,8 @@ export class CachedHeader extends HeaderLayout implements HeaderValues {
 }
 
 /**
- * Marks the bytes of a word that are quotes or backslashes. None is missed, but a byte that differs
- * from one of them only in the lowest bit may be marked too if a real one follows it.
+ * Returns a mask of the quotes and backslashes in a 4-byte word. It misses none, but can include a byte that differs
+ * from them only in the lowest bit, if a real one follows.
  */
 function quoteMarksIn(word: number): number {
   return zeroBytesIn(word ^ 0x22222222) | zeroBytesIn(word ^ 0x5c5c5c5c)

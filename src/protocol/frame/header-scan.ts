@@ -8,7 +8,7 @@ import { SerializeType } from './frame.ts'
 import { CachedHeader, HeaderLayout, type HeaderValues } from './header-layout.ts'
 import { Language, languageNumber } from './language.ts'
 
-/** Number of cached headers, each with another length. */
+/** The number of cached header layouts. Each is for a different header length. */
 const CACHED_HEADERS_MAX = 32
 
 /**
@@ -31,7 +31,7 @@ export class HeaderScan implements HeaderValues {
   buffer: Buffer = Buffer.alloc(0)
   #layout = new HeaderLayout()
   readonly #binaryLayout = this.#layout
-  /** Cached headers, by length modulo their number. Created when needed. */
+  /** The cached header layouts, indexed by header length modulo the cache size. Created on demand. */
   readonly #cachedHeaders: (CachedHeader | undefined)[] = new Array(CACHED_HEADERS_MAX).fill(undefined)
   readonly #view = new ByteView()
   readonly #json = new JsonScan()
@@ -61,7 +61,7 @@ export class HeaderScan implements HeaderValues {
     return (this.flag & 2) !== 0
   }
 
-  /** @returns the index of the field, -1 if there is none; of the last one if the name occurs more than once */
+  /** Returns the index of the field with this name, or -1. If the name is repeated, the last one counts. */
   find(name: string): number {
     const length = name.length
     if (length === 1) return this.letter(name.charCodeAt(0))
@@ -73,7 +73,7 @@ export class HeaderScan implements HeaderValues {
     return -1
   }
 
-  /** Like `find`, for a one-letter ASCII name given by its character code. */
+  /** Returns the index of the field whose one-letter ASCII name has this character code, or -1. */
   letter(charCode: number): number {
     return this.#layout.letter(charCode)
   }
@@ -134,7 +134,7 @@ export class HeaderScan implements HeaderValues {
   }
 
   /**
-   * Like `integer`.
+   * Returns a required field as a decimal integer.
    * @throws MqError invalidParameter if the field is missing or its absolute value is above 2^53
    */
   requiredInteger(name: string): number {
@@ -273,7 +273,7 @@ export class HeaderScan implements HeaderValues {
     const json = this.#json
     json.scalarValue()
     const at = json.valueAt
-    // "JAVA", compared without creating a string
+    // Compare with the bytes of "JAVA", to avoid creating a string.
     if (json.valueEnd - at === 4 && int32At(this.buffer, at) === 0x4a415641) return Language.JAVA
     return languageNumber(this.buffer.toString('latin1', at, Math.min(json.valueEnd, at + 16)))
   }
@@ -342,7 +342,7 @@ const [KEY_OTHER, KEY_CODE, KEY_FLAG, KEY_OPAQUE, KEY_VERSION, KEY_LANGUAGE, KEY
   0, 1, 2, 3, 4, 5, 6, 7,
 ]
 
-/** Identifies the keys outside extFields, first by length, then by their text. */
+/** Returns a code for a top-level header key, matching it by length first and then by its text. */
 function keyName(buffer: Buffer, at: number, end: number): number {
   switch (end - at) {
     case 4:

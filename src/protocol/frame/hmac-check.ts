@@ -16,21 +16,21 @@ export const GATHERED_BYTES_MAX = 32 * 1024
  *     inner: key ^ 0x36.., input        outer: key ^ 0x5c.., SHA-1 of inner
  */
 export class HmacCheck {
-  readonly #inner = new ByteView()
-  readonly #outer = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES)
-  readonly #outerView = viewOf(this.#outer)
+  readonly #innerBlock = new ByteView()
+  readonly #outerBlock = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES)
+  readonly #outerView = viewOf(this.#outerBlock)
   readonly #digest = Buffer.alloc(DIGEST_BYTES)
   readonly #source = new ByteView()
   #end = 0
-  /** Streaming hash for input that is too long for `#inner`. It has consumed all input before `#inner`'s content. */
+  /** Streaming hash for input that overflows `#innerBlock`. It has consumed all input before that buffer's content. */
   #streamingHash: Hash | undefined
 
   constructor() {
-    this.#inner.of(Buffer.alloc(GATHERED_BYTES_MAX))
+    this.#innerBlock.of(Buffer.alloc(GATHERED_BYTES_MAX))
   }
 
   begin(secret: string): void {
-    const { buffer, view } = this.#inner
+    const { buffer, view } = this.#innerBlock
     for (let at = 0; at < BLOCK_BYTES; at += 4) view.setInt32(at, 0)
     if (buffer.write(secret) > BLOCK_BYTES) {
       buffer.fill(0, 0, BLOCK_BYTES)
@@ -48,11 +48,11 @@ export class HmacCheck {
   add(source: Buffer, at: number, end: number): void {
     if (this.#hasRoom(end - at)) {
       this.#source.of(source)
-      this.#end = copyBytes(this.#inner, this.#end, this.#source, at, end)
+      this.#end = copyBytes(this.#innerBlock, this.#end, this.#source, at, end)
       return
     }
     this.#streamingHash ??= createHash('sha1')
-    this.#streamingHash.update(this.#gathered()).update(source.subarray(at, end))
+    this.#streamingHash.update(this.#bufferedInput()).update(source.subarray(at, end))
     this.#end = 0
   }
 
@@ -63,7 +63,7 @@ export class HmacCheck {
   addUnescaped(source: Buffer, at: number, end: number): void {
     if (this.#hasRoom(end - at)) {
       this.#source.of(source)
-      this.#end = unescapeBetween(this.#source, at, end, this.#inner, this.#end)
+      this.#end = unescapeBetween(this.#source, at, end, this.#innerBlock, this.#end)
       return
     }
     const plain = Buffer.allocUnsafe(end - at)
@@ -72,13 +72,13 @@ export class HmacCheck {
 
   /** Ends the input, and compares its HMAC with these 20 bytes in constant time. */
   matches(given: Buffer): boolean {
-    const rest = this.#gathered()
+    const rest = this.#bufferedInput()
     // Get the digest as a string, because a Buffer would allocate memory outside the heap.
     const inner = this.#streamingHash
       ? this.#streamingHash.update(rest).digest('binary')
       : hash('sha1', rest, 'binary')
-    putDigest(this.#outer, BLOCK_BYTES, inner)
-    putDigest(this.#digest, 0, hash('sha1', this.#outer, 'binary'))
+    putDigest(this.#outerBlock, BLOCK_BYTES, inner)
+    putDigest(this.#digest, 0, hash('sha1', this.#outerBlock, 'binary'))
     return timingSafeEqual(this.#digest, given)
   }
 
@@ -86,8 +86,8 @@ export class HmacCheck {
     return this.#end + bytes <= GATHERED_BYTES_MAX
   }
 
-  #gathered(): Buffer {
-    return this.#inner.buffer.subarray(0, this.#end)
+  #bufferedInput(): Buffer {
+    return this.#innerBlock.buffer.subarray(0, this.#end)
   }
 }
 

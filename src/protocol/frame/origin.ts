@@ -9,7 +9,7 @@ import { RequestCode } from './request-code.ts'
 
 const TEXT_LENGTH_MAX = 64
 
-/** Derives the key that signs origin proofs. All processes with the same inner credentials get the same key. */
+/** Derives the key with which tools sign their users' addresses. Equal internal credentials give the same key. */
 export function originKeyOf(innerSecret: string): string {
   return createHmac('sha256', innerSecret).update('origin of a connection').digest('base64')
 }
@@ -22,7 +22,7 @@ export function originProof(key: string, address: string, from: Endpoint): strin
   return createHmac('sha256', key).update(`${address} ${from.host} ${from.port}`).digest('base64')
 }
 
-/** Whether the proof was made with this key. The comparison takes constant time. */
+/** Whether a tool's claim to act for a user's address was signed with this key. Compares in constant time. */
 export function isProven({ address, proof }: StatedOrigin, key: string, from: Endpoint): boolean {
   if (address === undefined || proof === undefined) return false
   const [given, expected] = [Buffer.from(proof), Buffer.from(originProof(key, address, from))]
@@ -40,7 +40,7 @@ export function originRequest({
   }
 }
 
-/** Reads a tool's origin from the header without validation: an invalid address matches no policy. */
+/** Reads the user address that a tool claims to act for. No validation: an invalid address matches no policy. */
 export function statedOriginOf(header: HeaderScan): StatedOrigin {
   const text = (name: string): string | undefined => header.optionalText(name)?.slice(0, TEXT_LENGTH_MAX)
   return { via: text('via') ?? '', address: text('address'), proof: text('proof') }

@@ -3,7 +3,7 @@ const HTTP_START = /^(GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH|CONNECT) /
 /** The API key of ApiVersions, the first request of Kafka's clients. */
 const KAFKA_FIRST_KEY = 18
 
-/** Says which protocol the other side uses, if the eight bytes that should begin a frame show it. */
+/** Names the protocol that the peer speaks instead of RocketMQ's, if a frame's first eight bytes reveal it. */
 export function otherProtocolAt(source: Buffer, at: number): string | undefined {
   const start = source.toString('latin1', at, at + 8)
   if (source[at] === 0x16 && source[at + 1] === 3)

@@ -15,7 +15,7 @@ export interface RemotingCommand {
   /** Bit 0: response, bit 1: oneway. */
   readonly flag: number
   readonly remark: string | undefined
-  /** Decoded fields have no prototype. */
+  /** The header's named fields. In a decoded command, this object has no prototype. */
   readonly extFields: Readonly<Record<string, string>>
   readonly body: Buffer
 }

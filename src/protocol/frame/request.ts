@@ -52,7 +52,7 @@ export class Request {
     return this.fields[name]?.toLowerCase() === 'true'
   }
 
-  /** Like `boolean`, with a default for a missing field. */
+  /** Whether a field is "true" in any letter case. Returns `fallback` if the field is missing. */
   optionalBoolean(name: string, fallback: boolean): boolean {
     return this.fields[name] === undefined ? fallback : this.boolean(name)
   }

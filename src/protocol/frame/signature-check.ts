@@ -4,12 +4,12 @@ import { DIGEST_BYTES, HmacCheck } from './hmac-check.ts'
 import { SIGNATURE, SIGNATURE_LENGTH } from './signature.ts'
 import { signedFieldsOf } from './signed-fields.ts'
 
-/** Some releases sign this field, others do not (AclUtils of 4.9.8 and 5.x). No permission depends on it. */
+/** A header field that only some RocketMQ releases sign (AclUtils of 4.9.8 and 5.x). No permission depends on it. */
 const UNSIGNED_FIELD = '_UNIQUE_KEY_QUERY'
 
 const [NO_FIELD, EQUALS_SIGN] = [-1, 61]
 
-/** `ambiguous`: a field name has escapes or conflicting duplicates, so the signed text is unclear. */
+/** The result of a signature check. `ambiguous`: a field name has escapes, or is repeated with another value. */
 export type SignatureVerdict = 'right' | 'wrong' | 'ambiguous'
 
 /** Checks the signatures of requests (docs/protocol/remoting.md#signature). */
@@ -22,12 +22,12 @@ export class SignatureCheck {
     const fields = signedFieldsOf(header)
     if (!fields) return 'ambiguous'
     if (!this.#readSignature(header)) return 'wrong'
-    this.#begin(secret, header, fields, NO_FIELD)
-    if (this.#matchesWith(header.buffer, bodyAt, bodyEnd)) return 'right'
+    this.#hashFields(secret, header, fields, NO_FIELD)
+    if (this.#matchesWithBody(header.buffer, bodyAt, bodyEnd)) return 'right'
     const unsigned = header.find(UNSIGNED_FIELD)
     if (unsigned === NO_FIELD) return 'wrong'
-    this.#begin(secret, header, fields, unsigned)
-    return this.#matchesWith(header.buffer, bodyAt, bodyEnd) ? 'right' : 'wrong'
+    this.#hashFields(secret, header, fields, unsigned)
+    return this.#matchesWithBody(header.buffer, bodyAt, bodyEnd) ? 'right' : 'wrong'
   }
 
   /** Reads the request's signature. @returns whether it has the right form */
@@ -35,17 +35,17 @@ export class SignatureCheck {
     const index = header.find(SIGNATURE)
     if (index === NO_FIELD) return false
     if (!header.isEscaped(index))
-      return this.#decode(header.buffer, header.valueAt(index), header.valueEnd(index))
+      return this.#decodeSignature(header.buffer, header.valueAt(index), header.valueEnd(index))
     const text = Buffer.from(header.text(index))
-    return this.#decode(text, 0, text.length)
+    return this.#decodeSignature(text, 0, text.length)
   }
 
-  #decode(text: Buffer, at: number, end: number): boolean {
+  #decodeSignature(text: Buffer, at: number, end: number): boolean {
     if (end - at !== SIGNATURE_LENGTH || text[end - 1] !== EQUALS_SIGN) return false
     return readBase64(this.#signature, text, at, end - 1) === DIGEST_BYTES
   }
 
-  #begin(secret: string, header: HeaderScan, fields: readonly number[], without: number): void {
+  #hashFields(secret: string, header: HeaderScan, fields: readonly number[], without: number): void {
     const { buffer } = header
     const hmac = this.#hmac
     hmac.begin(secret)
@@ -56,7 +56,7 @@ export class SignatureCheck {
     }
   }
 
-  #matchesWith(buffer: Buffer, bodyAt: number, bodyEnd: number): boolean {
+  #matchesWithBody(buffer: Buffer, bodyAt: number, bodyEnd: number): boolean {
     this.#hmac.add(buffer, bodyAt, bodyEnd)
     return this.#hmac.matches(this.#signature)
   }

@@ -33,7 +33,7 @@ export class RequestSigner {
     }
   }
 
-  /** Fields that precede all others in the signature, because their names begin with capital letters. */
+  /** The credential fields. They are signed before all others, because their capitalized names sort first. */
   get ownFields(): readonly (readonly [string, string])[] {
     return Object.entries(this.#fields)
   }

@@ -4,7 +4,7 @@ import type { HeaderScan } from './header-scan.ts'
 import { SIGNATURE } from './signature.ts'
 
 /** Cached analysis of a header's field names. Clients repeat the same few lists of names. */
-interface NameList {
+interface FieldNameList {
   readonly names: readonly string[]
   readonly hasEscape: boolean
   readonly signed: readonly number[]
@@ -14,7 +14,7 @@ interface NameList {
 
 /** Limits of the name cache. Names are read before the signature is checked, so any client can fill it. */
 const [SLOT_BITS, KEPT_CHARACTERS_MAX] = [8, 1024]
-const nameListCache = new Array<NameList | undefined>(1 << SLOT_BITS).fill(undefined)
+const nameListCache = new Array<FieldNameList | undefined>(1 << SLOT_BITS).fill(undefined)
 
 /**
  * Returns the indices of the fields that a signature covers, ordered by name. Undefined if the fields are ambiguous:
@@ -22,7 +22,7 @@ const nameListCache = new Array<NameList | undefined>(1 << SLOT_BITS).fill(undef
  * clients write the fields of signed binary headers twice (RocketMQSerializable: header object, then field table).
  */
 export function signedFieldsOf(header: HeaderScan): readonly number[] | undefined {
-  const slot = slotOf(header)
+  const slot = cacheSlotOf(header)
   let list = nameListCache[slot]
   if (!list || !hasNames(header, list.names)) {
     list = nameListOf(header)
@@ -34,7 +34,7 @@ export function signedFieldsOf(header: HeaderScan): readonly number[] | undefine
   return list.signed
 }
 
-function slotOf(header: HeaderScan): number {
+function cacheSlotOf(header: HeaderScan): number {
   let hash = 0
   for (let index = 0; index < header.fieldCount; index++)
     hash = Math.imul(hash + byteAt(header.buffer, header.nameAt(index)), 0x9e3779b1)
@@ -51,9 +51,9 @@ function hasNames(header: HeaderScan, names: readonly string[]): boolean {
   return true
 }
 
-function nameListOf(header: HeaderScan): NameList {
+function nameListOf(header: HeaderScan): FieldNameList {
   const names: string[] = []
-  const twins: NameList['twins'][number][] = []
+  const twins: FieldNameList['twins'][number][] = []
   const indices = new Map<string, number>()
   for (let index = 0; index < header.fieldCount; index++) {
     const name = header.buffer.toString('utf8', header.nameAt(index), header.nameEnd(index))

@@ -1,6 +1,6 @@
 import { RequestCode } from './request-code.ts'
 
-/** Entries per page. RocketMQ brokers return no more. */
+/** Entries per page of a topic or group table. RocketMQ brokers return no more than this. */
 export const PAGE_ENTRIES = 2000
 
 /** How a table of a broker is requested in pages. */

@@ -11,7 +11,7 @@ const PIECE_BYTES = 16 * 1024
 const [DOUBLE_QUOTE, SINGLE_QUOTE, COMMA, COLON, BACKSLASH] = [0x22, 0x27, 0x2c, 0x3a, 0x5c]
 const [OPEN_BRACKET, CLOSE_BRACKET, OPEN_BRACE, CLOSE_BRACE] = [0x5b, 0x5d, 0x7b, 0x7d]
 
-/** Receives some entries of a large top-level field. Returns whether the parse result may omit them. */
+/** Receives a batch of entries of a large top-level field. Returns whether the parse result may omit them. */
 export type PieceConsumer = (field: string, entries: FastJson) => boolean
 
 /**
@@ -57,7 +57,7 @@ type ParsedValue = readonly [value: FastJson, end: number]
 interface Nesting {
   readonly depth: number
   readonly take: PieceConsumer
-  /** Set for a field of the outermost object. */
+  /** The field's name, if the value is a field of the outermost object. */
   readonly field?: string | undefined
 }
 
@@ -75,9 +75,9 @@ class PieceReader {
   *whole(take: PieceConsumer): Steps<FastJson> {
     const { length } = this.#content
     const at = this.#skipSpace(0)
-    if (length <= this.#pieceBytes || !this.#hasPieces(at)) return this.#parse(0, length)
+    if (length <= this.#pieceBytes || !this.#canSplit(at)) return this.#parse(0, length)
     const [value, end] = yield* this.#readLargeValue(at, { depth: 1, take })
-    if (end < length) throw this.#fault(end, 'unexpected text after the value')
+    if (end < length) throw this.#syntaxError(end, 'unexpected text after the value')
     return value
   }
 
@@ -91,8 +91,8 @@ class PieceReader {
     return end + 1
   }
 
-  /** Whether an array or an object with plain keys begins here. Only small tables have objects as keys. */
-  #hasPieces(at: number): boolean {
+  /** Whether the value at `at` can be parsed in pieces: an array or an object with plain keys. */
+  #canSplit(at: number): boolean {
     const first = this.#content[at]
     if (first === OPEN_BRACKET) return true
     return first === OPEN_BRACE && this.#content[this.#skipSpace(at + 1)] !== OPEN_BRACE
@@ -101,14 +101,14 @@ class PieceReader {
   /** Reads the array or object that begins here. */
   *#readLargeValue(at: number, nesting: Nesting): Steps<ParsedValue> {
     const { depth, field, take } = nesting
-    if (depth > this.#limits.depthMax) throw this.#fault(at, `nested deeper than ${depth - 1} levels`)
+    if (depth > this.#limits.depthMax) throw this.#syntaxError(at, `nested deeper than ${depth - 1} levels`)
     const isArray = this.#content[at] === OPEN_BRACKET
     const items: FastJson[] = []
     const object: Record<string, FastJson> = Object.create(null)
     let end = at
     do {
       const from = end + 1
-      const [piece, next] = yield* this.#piece(from, isArray, nesting)
+      const [piece, next] = yield* this.#readPiece(from, isArray, nesting)
       end = next
       this.#checkCommas(from, end)
       if (isArray) for (const item of piece as readonly FastJson[]) items.push(item)
@@ -116,18 +116,18 @@ class PieceReader {
       yield
     } while (this.#content[end] === COMMA)
     if (this.#content[end] !== (isArray ? CLOSE_BRACKET : CLOSE_BRACE))
-      throw this.#fault(end, 'expected "," or the end of the value')
+      throw this.#syntaxError(end, 'expected "," or the end of the value')
     return [isArray ? items : object, this.#skipSpace(end + 1)]
   }
 
   /** Rejects an empty piece next to a comma, which parsing piece by piece would miss. */
   #checkCommas(from: number, end: number): void {
     const hasComma = this.#content[from - 1] === COMMA || this.#content[end] === COMMA
-    if (hasComma && this.#skipSpace(from) === end) throw this.#fault(end, 'expected a value')
+    if (hasComma && this.#skipSpace(from) === end) throw this.#syntaxError(end, 'expected a value')
   }
 
   /** Reads the next items as an array, or the next fields as an object: as many as fit, or a large one. */
-  *#piece(from: number, isArray: boolean, { depth, take }: Nesting): Steps<ParsedValue> {
+  *#readPiece(from: number, isArray: boolean, { depth, take }: Nesting): Steps<ParsedValue> {
     const parsed = (end: number): ParsedValue => [
       isArray ? this.#parse(from, end, '[', ']') : this.#parse(from, end, '{', '}'),
       end,
@@ -135,10 +135,10 @@ class PieceReader {
     const pieceEnd = this.#pieceEnd(from, this.#pieceBytes)
     if (pieceEnd !== undefined) return parsed(pieceEnd)
     const first = this.#skipSpace(from)
-    if (depthStep(this.#content[first] ?? 0) < 0) return parsed(first)
+    if (depthChangeOf(this.#content[first] ?? 0) < 0) return parsed(first)
     const colon = isArray ? from - 1 : this.#keyEnd(from)
     const at = this.#skipSpace(colon + 1)
-    if (!this.#hasPieces(at)) return parsed(this.#entryEnd(from))
+    if (!this.#canSplit(at)) return parsed(this.#entryEnd(from))
     // Yield here, because the search for the end of the piece may have crossed a long string.
     yield
     const [key] = isArray ? [] : Object.keys(this.#parse(from, colon, '{', ':0}') as object)
@@ -168,10 +168,10 @@ class PieceReader {
       const byte = content[i] as number
       if (byte === DOUBLE_QUOTE || byte === SINGLE_QUOTE) i = this.#stringEnd(i)
       else if (byte === COMMA && depth === 0) last = i
-      else depth += depthStep(byte)
+      else depth += depthChangeOf(byte)
       if (depth < 0 || (isOne && last !== undefined)) return i
     }
-    if (end === content.length) throw this.#fault(end, 'the text ends within a value')
+    if (end === content.length) throw this.#syntaxError(end, 'the text ends within a value')
     return last
   }
 
@@ -183,7 +183,7 @@ class PieceReader {
       if (content[i] === quote) return i
       if (content[i] === BACKSLASH) i++
     }
-    throw this.#fault(content.length, 'the text ends within a string')
+    throw this.#syntaxError(content.length, 'the text ends within a string')
   }
 
   /** Returns the position of the colon after the key of a field. */
@@ -192,7 +192,7 @@ class PieceReader {
     const first = this.#content[at]
     const keyEnd = first === DOUBLE_QUOTE || first === SINGLE_QUOTE ? this.#stringEnd(at) : at
     const colon = this.#content.indexOf(COLON, keyEnd)
-    if (colon < 0) throw this.#fault(keyEnd, '":" expected')
+    if (colon < 0) throw this.#syntaxError(keyEnd, '":" expected')
     return colon
   }
 
@@ -207,12 +207,12 @@ class PieceReader {
     return readFastJson(text, this.#limits, undefined, () => lineAt(this.#content, from))
   }
 
-  #fault(at: number, what: string): MqError {
+  #syntaxError(at: number, what: string): MqError {
     return new MqError('badBody', `invalid JSON in line ${lineAt(this.#content, at)}, at byte ${at}: ${what}`)
   }
 }
 
-function depthStep(byte: number): number {
+function depthChangeOf(byte: number): number {
   if (byte === OPEN_BRACE || byte === OPEN_BRACKET) return 1
   return byte === CLOSE_BRACE || byte === CLOSE_BRACKET ? -1 : 0
 }

@@ -25,7 +25,7 @@ export type FastJson =
 /** An object that was read. It has no prototype, so no field name has a special meaning. */
 export type FastJsonObject = { readonly [name: string]: FastJson }
 
-/** Limits for texts that would otherwise be valid. */
+/** Limits on the nesting depth and value count of a JSON text. */
 export interface FastJsonLimits {
   /** Maximum nesting of objects and arrays. */
   readonly depthMax: number
@@ -57,7 +57,7 @@ export function readFastJson(
   return new FastJsonParser(text, limits, count, firstLine).parse()
 }
 
-/** The line of an offset, from 1. */
+/** Returns the line number, from 1, of an offset in a text. */
 export function lineAt(text: string | Buffer, offset: number): number {
   let line = 1
   for (let at = text.indexOf('\n'); at >= 0 && at < offset; at = text.indexOf('\n', at + 1)) line++
@@ -107,7 +107,7 @@ const escapes: Readonly<Record<string, string>> = {
   t: '\t',
 }
 
-/** Parses one text. */
+/** Parses one text in fastjson's JSON dialect. */
 class FastJsonParser {
   readonly #text: string
   readonly #limits: FastJsonLimits
@@ -127,13 +127,13 @@ class FastJsonParser {
   parse(): FastJson {
     const value = this.#value()
     this.#skipSpace()
-    if (this.#at < this.#text.length) throw this.#fault('unexpected text after the value')
+    if (this.#at < this.#text.length) throw this.#syntaxError('unexpected text after the value')
     return value
   }
 
   #value(): FastJson {
     if (++this.#count.values > this.#limits.valuesMax)
-      throw this.#fault(`more than ${this.#limits.valuesMax} values`)
+      throw this.#syntaxError(`more than ${this.#limits.valuesMax} values`)
     switch (this.#skipSpace()) {
       case OPEN_BRACE:
         return this.#object()
@@ -155,19 +155,19 @@ class FastJsonParser {
   }
 
   #array(): FastJson[] {
-    this.#enter()
+    this.#enterNested()
     // Start with a literal, because the first `push` would allocate room for 17 items.
     const items: FastJson[] = this.#skipIfNext(CLOSE_BRACKET) ? [] : [this.#value()]
     if (items.length > 0) {
       while (this.#skipIfNext(COMMA)) items.push(this.#value())
-      if (!this.#skipIfNext(CLOSE_BRACKET)) throw this.#fault('expected "," or "]"')
+      if (!this.#skipIfNext(CLOSE_BRACKET)) throw this.#syntaxError('expected "," or "]"')
     }
     this.#depth--
     return items
   }
 
   #object(): FastJson {
-    this.#enter()
+    this.#enterNested()
     const object = this.#skipSpace() === OPEN_BRACE ? this.#objectWithObjectKeys() : this.#plainObject()
     this.#depth--
     return object
@@ -183,10 +183,10 @@ class FastJsonParser {
         makeSparse(object)
         denseMax = Number.POSITIVE_INFINITY
       }
-      if (!this.#skipIfNext(COLON)) throw this.#fault('":" expected')
+      if (!this.#skipIfNext(COLON)) throw this.#syntaxError('":" expected')
       object[key] = this.#value()
     } while (this.#skipIfNext(COMMA))
-    if (!this.#skipIfNext(CLOSE_BRACE)) throw this.#fault('expected "," or "}"')
+    if (!this.#skipIfNext(CLOSE_BRACE)) throw this.#syntaxError('expected "," or "}"')
     return object
   }
 
@@ -194,12 +194,12 @@ class FastJsonParser {
     const map = new Map<FastJson, FastJson>()
     do {
       if (this.#skipSpace() !== OPEN_BRACE)
-        throw this.#fault('expected an object as key, like the previous keys')
+        throw this.#syntaxError('expected an object as key, like the previous keys')
       const key = this.#value()
-      if (!this.#skipIfNext(COLON)) throw this.#fault('":" expected')
+      if (!this.#skipIfNext(COLON)) throw this.#syntaxError('":" expected')
       map.set(key, this.#value())
     } while (this.#skipIfNext(COMMA))
-    if (!this.#skipIfNext(CLOSE_BRACE)) throw this.#fault('expected "," or "}"')
+    if (!this.#skipIfNext(CLOSE_BRACE)) throw this.#syntaxError('expected "," or "}"')
     return map
   }
 
@@ -209,7 +209,7 @@ class FastJsonParser {
     const end = this.#digitsEnd()
     if (end > this.#at) return this.#text.slice(this.#moveTo(end), end)
     const key = this.#match(bareKeyPattern)
-    if (key === undefined) throw this.#fault('expected a key')
+    if (key === undefined) throw this.#syntaxError('expected a key')
     return key[0]
   }
 
@@ -224,7 +224,7 @@ class FastJsonParser {
         if (pieces) text += pieces.join('')
         return text + this.#text.slice(from, this.#at++)
       }
-      if (Number.isNaN(code)) throw this.#fault('the text ends within a string')
+      if (Number.isNaN(code)) throw this.#syntaxError('the text ends within a string')
       if (code === BACKSLASH) {
         pieces ??= []
         if (pieces.push(this.#text.slice(from, this.#at), this.#escape()) >= PIECES_MAX)
@@ -238,12 +238,12 @@ class FastJsonParser {
     const letter = this.#text.charAt(this.#at + 1)
     if (letter === 'u') {
       const digits = this.#text.slice(this.#at + 2, this.#at + 6)
-      if (!/^[0-9a-fA-F]{4}$/.test(digits)) throw this.#fault('expected four hex digits')
+      if (!/^[0-9a-fA-F]{4}$/.test(digits)) throw this.#syntaxError('expected four hex digits')
       this.#at += 6
       return String.fromCharCode(Number.parseInt(digits, 16))
     }
     const escaped = Object.hasOwn(escapes, letter) ? escapes[letter] : undefined
-    if (escaped === undefined) throw this.#fault('unknown escape')
+    if (escaped === undefined) throw this.#syntaxError('unknown escape')
     this.#at += 2
     return escaped
   }
@@ -258,12 +258,12 @@ class FastJsonParser {
     if (isPlain && (next === COMMA || next === CLOSE_BRACE || next <= SPACE))
       return Number(this.#text.slice(this.#moveTo(end), end))
     const match = this.#match(numberPattern)
-    if (match === undefined) throw this.#fault('expected a value')
+    if (match === undefined) throw this.#syntaxError('expected a value')
     const [text, fraction, exponent] = match
     if (text.length > NUMBER_LENGTH_MAX)
-      throw this.#fault(`the number has ${text.length} characters, the maximum is ${NUMBER_LENGTH_MAX}`)
+      throw this.#syntaxError(`the number has ${text.length} characters, the maximum is ${NUMBER_LENGTH_MAX}`)
     const number = Number(text)
-    if (!Number.isFinite(number)) throw this.#fault('the number is too large')
+    if (!Number.isFinite(number)) throw this.#syntaxError('the number is too large')
     const isInteger = fraction === undefined && exponent === undefined
     // adding 0 turns -0 into 0, because Java's integers have no -0
     return isInteger && !Number.isSafeInteger(number) ? BigInt(text) : number + 0
@@ -276,7 +276,7 @@ class FastJsonParser {
     }
   }
 
-  /** @returns the previous position */
+  /** Sets the read position, and returns the previous one. */
   #moveTo(at: number): number {
     const before = this.#at
     this.#at = at
@@ -284,7 +284,7 @@ class FastJsonParser {
   }
 
   #word<T>(word: string, value: T): T {
-    if (!this.#text.startsWith(word, this.#at)) throw this.#fault('expected a value')
+    if (!this.#text.startsWith(word, this.#at)) throw this.#syntaxError('expected a value')
     this.#at += word.length
     return value
   }
@@ -315,13 +315,13 @@ class FastJsonParser {
     }
   }
 
-  #enter(): void {
+  #enterNested(): void {
     this.#at++
     if (++this.#depth > this.#limits.depthMax)
-      throw this.#fault(`nested deeper than ${this.#limits.depthMax} levels`)
+      throw this.#syntaxError(`nested deeper than ${this.#limits.depthMax} levels`)
   }
 
-  #fault(what: string): MqError {
+  #syntaxError(what: string): MqError {
     const line = (this.#firstLine?.() ?? 1) + lineAt(this.#text, this.#at) - 1
     const place = line > 1 ? `in line ${line}` : `at character ${this.#at}`
     return new MqError('badBody', `invalid JSON ${place}: ${what}`)
@@ -329,8 +329,8 @@ class FastJsonParser {
 }
 
 /**
- * Makes V8 store an object's numeric keys in a hash table, by briefly setting a huge key that it must not have. In the
- * default array, `{1000:0}` takes 12 KB.
+ * Makes V8 store an object's numeric keys in a hash table, by setting and deleting a huge key. With V8's default array
+ * storage, `{1000:0}` would take 12 KB.
  */
 function makeSparse(object: Record<string, FastJson>): void {
   object[SPARSE_KEY] = null

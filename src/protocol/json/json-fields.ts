@@ -27,7 +27,7 @@ export interface BodyLimits {
   readonly valuesMax: number
 }
 
-/** Body limits for routes and lists of brokers or clients. The route of a static topic has a value per queue. */
+/** Size limits for response bodies with routes, brokers or clients. A static topic's route has a value per queue. */
 export const SHORT_BODY: BodyLimits = { bytesMax: 4 * 1024 * 1024, valuesMax: 200_000 }
 
 /** Body limits for the queues of a topic on one broker, with up to five values for each. */
@@ -66,14 +66,14 @@ export class JsonFields {
     return JsonFields.ofLimitedBody(body, what, { bytesMax, valuesMax: FAST_JSON_LIMITS.valuesMax })
   }
 
-  /** Like `ofBody`, with limits that fit the request. */
+  /** Parses a body that consists of one JSON object, with limits on its size and number of values. */
   static ofLimitedBody(body: JsonBody, what: string, { bytesMax, valuesMax }: BodyLimits): JsonFields {
     if (body instanceof JsonFields) return body
     checkSize(body, what, bytesMax)
     return new JsonFields(readFastJson(body.toString('utf8'), { ...FAST_JSON_LIMITS, valuesMax }), what)
   }
 
-  /** Like `ofBody`, for a client's request, as a generator that can be paused. */
+  /** Parses the JSON object in a client's request body, as a generator that can be paused. */
   static *ofBodyInSteps(body: Buffer, what: string): Steps<JsonFields> {
     checkSize(body, what, CLIENT_BODY_BYTES_MAX)
     return new JsonFields(yield* readFastJsonBody(body), what)
@@ -89,8 +89,8 @@ export class JsonFields {
   }
 
   /**
-   * Like `ofFile`, in steps.
-   * @param takers get the entries of large tables, by field. The result may lack these entries
+   * Parses a JSON file of any size, in steps.
+   * @param takers callbacks that get the entries of large tables, by field. The result may lack these entries
    */
   static *ofFileInSteps(
     content: Buffer,
@@ -187,7 +187,7 @@ export class JsonFields {
     const value = this.raw(name)
     if (value === undefined) return this.#fallback(name, fallback)
     if (typeof value === 'number' || typeof value === 'bigint') return Number(value)
-    // the C++ client writes all numbers as texts
+    // Accept a number in a string, because the C++ client writes all numbers that way.
     if (typeof value === 'string' && /^-?\d{1,20}(\.\d{1,30})?(e[-+]?\d{1,2})?$/i.test(value))
       return Number(value)
     throw this.#fault(name, 'a number')
@@ -199,18 +199,18 @@ export class JsonFields {
     return this.#items(name).map((item, index) => read(item, `${path}[${index}]`))
   }
 
-  /** Like `list`, in steps. */
+  /** Reads the items of a list field, in steps that can be paused. */
   listInSteps<T>(name: string, read: (item: FastJson, path: string) => T): Steps<T[]> {
     const path = this.#pathOf(name)
     return mapInSteps(this.#items(name).entries(), ([index, item]) => read(item, `${path}[${index}]`))
   }
 
-  /** Like `objects`, in steps. */
+  /** Reads the objects in a list field, in steps that can be paused. */
   objectsInSteps<T>(name: string, read: (fields: JsonFields) => T): Steps<T[]> {
     return this.listInSteps(name, (item, path) => read(new JsonFields(item, path)))
   }
 
-  /** Like `objectsInSteps`, for objects that can be large themselves. */
+  /** Reads the objects in a list field in steps, where reading one object can take several steps too. */
   *largeObjectsInSteps<T>(name: string, reading: (fields: JsonFields) => Steps<T>): Steps<T[]> {
     const path = this.#pathOf(name)
     const objects: T[] = []
@@ -257,8 +257,7 @@ export class JsonFields {
   #forEach(name: string, take: EntryConsumer): void {
     const value = this.raw(name)
     if (value === undefined) return
-    // a map with object keys is rejected; an empty object is accepted, as its type of keys is
-    // unknown
+    // Reject a map whose keys are objects. An empty table passes, because its key type is unknown.
     if (!isObject(value)) throw this.#fault(name, 'an object')
     const path = this.#pathOf(name)
     for (const key of Object.keys(value)) {

@@ -20,7 +20,7 @@ export class JsonScan {
   #buffer: Buffer = Buffer.alloc(0)
   #at = 0
   #end = 0
-  #first = false
+  #isFirstKey = false
 
   begin(buffer: Buffer, at: number, end: number): void {
     this.#buffer = buffer
@@ -30,10 +30,10 @@ export class JsonScan {
 
   enterObject(): void {
     this.#expect(OPEN)
-    this.#first = true
+    this.#isFirstKey = true
   }
 
-  /** @returns false if the value is `null` instead of an object */
+  /** Enters the object that begins here. Returns false if the value is `null` instead. */
   enterObjectOrNull(): boolean {
     if (this.#peek() === SMALL_N) {
       this.scalarValue()
@@ -48,17 +48,17 @@ export class JsonScan {
     let next = this.#peek()
     if (next === CLOSE) {
       this.#at++
-      // Back in the surrounding object, a comma must come next: that object has at least this entry.
-      this.#first = false
+      // The enclosing object has at least the entry that just ended, so its next key needs a comma.
+      this.#isFirstKey = false
       return false
     }
-    if (!this.#first) {
-      if (next !== COMMA) throw this.#bad()
+    if (!this.#isFirstKey) {
+      if (next !== COMMA) throw this.#syntaxError()
       this.#at++
       next = this.#peek()
     }
-    this.#first = false
-    if (next !== QUOTE) throw this.#bad()
+    this.#isFirstKey = false
+    if (next !== QUOTE) throw this.#syntaxError()
     this.#string()
     this.keyAt = this.valueAt
     this.keyEnd = this.valueEnd
@@ -87,7 +87,7 @@ export class JsonScan {
     const end = this.#end
     let at = this.#at
     while (at < end && isLiteralByte(byteAt(buffer, at))) at++
-    if (at === this.#at) throw this.#bad()
+    if (at === this.#at) throw this.#syntaxError()
     this.valueEnd = this.#at = at
     return next !== SMALL_N
   }
@@ -105,11 +105,11 @@ export class JsonScan {
     let at = this.valueAt
     const negative = buffer[at] === MINUS
     if (negative) at++
-    if (at === this.valueEnd || this.valueEnd - at > 10) throw this.#bad()
+    if (at === this.valueEnd || this.valueEnd - at > 10) throw this.#syntaxError()
     let value = 0
     for (; at < this.valueEnd; at++) {
       const digit = byteAt(buffer, at) - 48
-      if (digit < 0 || digit > 9) throw this.#bad()
+      if (digit < 0 || digit > 9) throw this.#syntaxError()
       value = value * 10 + digit
     }
     return (negative ? -value : value) | 0
@@ -134,8 +134,8 @@ export class JsonScan {
 
   /** Checks that only white space follows. */
   finish(): void {
-    this.#space()
-    if (this.#at < this.#end) throw this.#bad()
+    this.#skipSpace()
+    if (this.#at < this.#end) throw this.#syntaxError()
   }
 
   #skip(depth: number): void {
@@ -151,7 +151,7 @@ export class JsonScan {
     for (let first = true; this.#peek() !== close; first = false) {
       if (!first) this.#expect(COMMA)
       if (next === OPEN) {
-        if (this.#peek() !== QUOTE) throw this.#bad()
+        if (this.#peek() !== QUOTE) throw this.#syntaxError()
         this.#string()
         this.#expect(COLON)
       }
@@ -167,7 +167,7 @@ export class JsonScan {
     this.valueAt = at
     let escaped = false
     for (;;) {
-      if (at >= end) throw this.#bad()
+      if (at >= end) throw this.#syntaxError()
       const byte = byteAt(buffer, at)
       if (byte === QUOTE) break
       if (byte === BACKSLASH) {
@@ -182,17 +182,17 @@ export class JsonScan {
   }
 
   #expect(byte: number): void {
-    if (this.#peek() !== byte) throw this.#bad()
+    if (this.#peek() !== byte) throw this.#syntaxError()
     this.#at++
   }
 
   /** Returns the next byte that is not white space; 0 at the end. */
   #peek(): number {
-    this.#space()
+    this.#skipSpace()
     return this.#at < this.#end ? byteAt(this.#buffer, this.#at) : 0
   }
 
-  #space(): void {
+  #skipSpace(): void {
     const buffer = this.#buffer
     const end = this.#end
     let at = this.#at
@@ -200,7 +200,7 @@ export class JsonScan {
     this.#at = at
   }
 
-  #bad(): MqError {
+  #syntaxError(): MqError {
     return new MqError(
       'badHeader',
       `the header is not valid JSON: error at byte ${this.#at}, the header ends at byte ${this.#end}`,

@@ -5,7 +5,7 @@ import { ByteView } from '../bytes/byte-view.ts'
 const BACKSLASH = 92
 const SMALL_U = 117
 
-/** The characters `u000`, which begin the escapes of the separators between properties. */
+/** The ASCII bytes of `u000`, with which the JSON escapes of the property separators (U+0001, U+0002) begin. */
 const U_000 = 0x75303030
 
 const sourceView = new ByteView()
@@ -31,7 +31,7 @@ export function unescapeJson(
   return unescapeBetween(sourceView, from, end, targetView, targetAt)
 }
 
-/** Like `unescapeJson`, for a caller that keeps the views of its buffers. */
+/** Copies a JSON string's content and resolves its escapes, using `ByteView`s that the caller reuses. */
 export function unescapeBetween(
   { buffer: source, view }: ByteView,
   from: number,
@@ -42,7 +42,7 @@ export function unescapeBetween(
   let at = from
   let to = targetAt
   while (at < end) {
-    // process four bytes at a time; a word with a backslash makes the loop continue byte by byte
+    // Copy four bytes at a time. Four bytes that include a backslash are handled byte by byte.
     const word = at + 4 <= end ? view.getInt32(at) : BACKSLASH
     if (!hasBackslash(word)) {
       into.setInt32(to, word)

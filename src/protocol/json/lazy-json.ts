@@ -13,7 +13,7 @@ export class LazyTable {
   }
 }
 
-/** Like `LazyTable`, for a list. */
+/** A large list whose items are converted to JSON only when written. */
 export class LazyList {
   readonly lazy = 'list'
   readonly items: Iterable<FastJson>
@@ -43,7 +43,7 @@ export function lazyValues<Value>(
   return new LazyTable(mapLazily(table, ([key, value]) => [key, jsonOf(value)]))
 }
 
-/** A table with one entry for all items that have the same key. */
+/** Returns a lazy table that groups items by key, with one entry per key. */
 export function lazyGroups<Item>(
   items: Iterable<Item>,
   keyOf: (item: Item) => string,

@@ -8,8 +8,8 @@ import { type LazyEntry, LazyList, LazyTable, mapLazily } from './lazy-json.ts'
 const ENTRIES_PER_SLICE = 2048
 const PIECE_LENGTH = 64 * 1024
 
-/** For time slicing, this many characters of an entry count as one more entry. */
-const STEP_LENGTH = 256
+/** For time slicing, each run of this many characters in an entry costs as much as one more entry. */
+const CHARS_PER_STEP = 256
 
 export interface SlicedOptions {
   /** Whether to use the format of RocketMQ's files. */
@@ -35,7 +35,7 @@ export async function writeInSlices(
   }
 }
 
-/** Like `writeInSlices`, as a part of other steps. */
+/** Writes an object as pieces of UTF-8 JSON, as a generator that can be paused. */
 export function* writeInSteps(object: FastJsonObject, options: SlicedOptions): Steps<Buffer[]> {
   const writing = piecesOf(object, options)
   for (let next = writing.next(); ; next = writing.next()) {
@@ -44,7 +44,7 @@ export function* writeInSteps(object: FastJsonObject, options: SlicedOptions): S
   }
 }
 
-/** Writes the pieces, and yields each entry's cost in steps for `WorkSlices`. */
+/** Writes an object's JSON in pieces, and yields each entry's cost for time slicing. */
 function* piecesOf(
   object: FastJsonObject,
   { isPretty = false, bytesMax = Number.POSITIVE_INFINITY }: SlicedOptions,
@@ -61,7 +61,7 @@ function* piecesOf(
       bytes += encoded.length
       if (bytes > bytesMax) break
     }
-    yield 1 + Math.floor(text.length / STEP_LENGTH)
+    yield 1 + Math.floor(text.length / CHARS_PER_STEP)
   }
   pieces.push(Buffer.from(piece))
   return pieces
@@ -82,7 +82,7 @@ function* textsOf(
   indent: string | undefined,
 ): Generator<string> {
   const inner = indent === undefined ? undefined : `${indent}\t`
-  const line = lineOf(inner)
+  const line = lineBreakOf(inner)
   let before = brackets.charAt(0)
   for (const entry of entries) {
     const [key, value] = entry ?? []
@@ -100,7 +100,7 @@ function* textsOf(
       yield* textsOf(Object.entries(value), '{}', inner)
     } else yield head + textOf(value, inner)
   }
-  yield before === ',' ? lineOf(indent) + brackets.charAt(1) : brackets
+  yield before === ',' ? lineBreakOf(indent) + brackets.charAt(1) : brackets
 }
 
 function isLazy(value: FastJson): value is LazyTable | LazyList {
@@ -113,7 +113,7 @@ function hasLazyField(value: FastJson): value is FastJsonObject {
   return false
 }
 
-function lineOf(indent: string | undefined): string {
+function lineBreakOf(indent: string | undefined): string {
   return indent === undefined ? '' : `\n${indent}`
 }
 

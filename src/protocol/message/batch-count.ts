@@ -3,7 +3,7 @@ import { byteAt } from '../bytes/big-endian.ts'
 /** Maximum messages in a stored batch (property INNER_NUM), limited by the format of queue entries. */
 const INNER_NUM_MAX = 2 ** 27
 
-const NAME = Buffer.from('INNER_NUM\u0001')
+const INNER_NUM_PREFIX = Buffer.from('INNER_NUM\u0001')
 const SEPARATOR = 2
 const DIGIT_0 = 48
 
@@ -12,10 +12,10 @@ const DIGIT_0 = 48
  * @returns 0 if its value is invalid, undefined if there is none
  */
 export function batchCountIn(properties: Buffer, from: number, end: number): number | undefined {
-  for (let at = from; at + NAME.length <= end; at++) {
+  for (let at = from; at + INNER_NUM_PREFIX.length <= end; at++) {
     let same = 0
-    while (same < NAME.length && properties[at + same] === NAME[same]) same++
-    if (same === NAME.length) return countAt(properties, at + same, end)
+    while (same < INNER_NUM_PREFIX.length && properties[at + same] === INNER_NUM_PREFIX[same]) same++
+    if (same === INNER_NUM_PREFIX.length) return countAt(properties, at + same, end)
     while (at < end && properties[at] !== SEPARATOR) at++
   }
   return undefined

@@ -4,7 +4,7 @@ export const DLQ_CAUSE = 'TERN_DLQ_CAUSE'
 /** Property of a dead letter with the text that its consumer gave. */
 export const DLQ_REASON = 'TERN_DLQ_REASON'
 
-/** Property with the `ConsumerCause` of a copy that a consumer sends itself. The broker does not store it. */
+/** Property with which a consumer that dead-letters a message itself gives the cause. The broker does not store it. */
 export const GIVEN_CAUSE = 'TERN_GIVEN_CAUSE'
 
 const CONSUMER_CAUSES = ['exhausted', 'rejected', 'ordered'] as const
@@ -23,7 +23,7 @@ export function consumerCauseOf(text: string | undefined): ConsumerCause | undef
   return CONSUMER_CAUSES.find((each) => each === text)
 }
 
-/** Returns one line of at most 512 bytes. Undefined if the text has nothing to show. */
+/** Reduces a dead letter's reason to one line of at most 512 bytes. Undefined if nothing visible is left. */
 export function cleanReason(text = ''): string | undefined {
   const line = text
     .slice(0, 2 * REASON_BYTES_MAX)

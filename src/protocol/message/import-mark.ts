@@ -10,7 +10,7 @@ export const IMPORTED_DELAY = 'TERN_IMPORTED_DELAY'
 /** Property of an imported dead letter: its offset ids in earlier clusters, to which its redriven copies refer. */
 export const IMPORTED_IDS = 'TERN_IMPORTED_IDS'
 
-/** Value of `firstOwn` in a queue that has imported messages only. */
+/** The value of `ImportMark.firstOwn` if all earlier messages of the queue were imported. */
 export const NO_OWN = -1
 
 /** Where an imported message comes from. */
@@ -20,9 +20,9 @@ export interface ImportMark {
   readonly queueOffset: number
   /** Store time at the source, in ms since 1970. */
   readonly storedMs: number
-  /** Offset in the target queue of the first earlier message that was not imported; `NO_OWN` if there is none. */
+  /** Offset of the target queue's first message that was not imported, if it precedes this one; otherwise `NO_OWN`. */
   readonly firstOwn: number
-  /** Offset at the source of the first message before this one that the import has left out, if any. */
+  /** Source offset of the first earlier message that the import has skipped, if any. */
   readonly firstLeftOut?: number | undefined
 }
 
@@ -33,7 +33,7 @@ interface TargetPosition {
   readonly queueOffset: number
 }
 
-/** Formats `broker queueId queueOffset storedMs firstOwn[,firstLeftOut] check`. */
+/** Formats the value of the `IMPORTED` property: the source position, offsets, and a check of the target position. */
 export function importMarkText(mark: ImportMark, place: TargetPosition): string {
   const { brokerName, firstLeftOut, firstOwn, queueId, queueOffset, storedMs } = mark
   const firsts = firstLeftOut === undefined ? firstOwn : `${firstOwn},${firstLeftOut}`

@@ -24,7 +24,7 @@ export interface MessageRecord {
   readonly commitLogOffset: number
   /** `MessageSysFlag`. The encoder sets the bits for IPv6 hosts. */
   readonly sysFlag: number
-  /** Set by the sender. The broker does not use it. */
+  /** An application-defined flag, set by the sender. The broker does not use it. */
   readonly flag: number
   /** Clock of the sender in ms since 1970, stored unchecked. Values above 2^53 are rounded. */
   readonly bornTimestamp: number
@@ -34,10 +34,7 @@ export interface MessageRecord {
   readonly storeHost: HostAddress
   readonly reconsumeTimes: number
   readonly preparedTransactionOffset: number
-  /**
-   * As stored, possibly compressed (`compressionOf(sysFlag)`). In a decoded message this is a view
-   * of the source buffer.
-   */
+  /** The body as stored, possibly compressed. In a decoded message, this is a view of the source buffer. */
   readonly body: Buffer
   /** The properties as stored, including duplicates. */
   readonly propertiesBytes: Buffer

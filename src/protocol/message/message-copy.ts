@@ -21,7 +21,8 @@ const DELIVERY_PROPERTIES: ReadonlySet<string> = new Set([
   ...[PropertyName.TERN_RETRY_GROUP, PropertyName.TERN_RETRY_DETACHED, DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE],
 ])
 
-const KEPT_FLAGS = MessageSysFlag.COMPRESSED | MessageSysFlag.COMPRESSION_MASK | MessageSysFlag.MULTI_TAGS
+const COPIED_SYS_FLAGS =
+  MessageSysFlag.COMPRESSED | MessageSysFlag.COMPRESSION_MASK | MessageSysFlag.MULTI_TAGS
 
 /** Response codes for messages that are stored, but not yet synced or replicated. */
 export const UNCONFIRMED_CODES: readonly number[] = [
@@ -36,7 +37,7 @@ export interface CopyTarget {
   /** The target queue. If it is negative, the broker chooses. */
   readonly queueId: number
   readonly drop: readonly string[]
-  /** Additional properties. */
+  /** Properties to add to the copy. */
   readonly set?: readonly (readonly [name: string, value: string])[]
 }
 
@@ -53,7 +54,7 @@ export function copyFields(
     // Name the topic as its own template, so that an unknown topic is an error and is not auto-created.
     defaultTopic: topic,
     defaultTopicQueueNums: 1,
-    sysFlag: sysFlag & KEPT_FLAGS,
+    sysFlag: sysFlag & COPIED_SYS_FLAGS,
     bornTimestamp,
     flag,
     reconsumeTimes: 0,

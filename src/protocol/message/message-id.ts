@@ -61,7 +61,7 @@ export interface UniqueKeyOrigin {
   readonly pid: number
   /** 32 random bits, to distinguish several clients in one process. Java uses the hash of a class loader. */
   readonly salt: number
-  /** Difference of local time to UTC. Default: 0. The time in an id begins on the first of the month in local time. */
+  /** Offset of local time from UTC. Default: 0. An id's timestamp counts from the start of the local month. */
   readonly utcOffsetMs?: number
 }
 
@@ -82,7 +82,7 @@ export interface UniqueKey {
  *     ip:4|16  pid:uint16  salt:int32  millisecondsOfMonth:uint32  counter:uint16
  */
 export class UniqueKeyMaker {
-  /** The last id, as ASCII. */
+  /** The last generated message id, as ASCII. */
   readonly #key: Buffer
   readonly #utcOffsetMs: number
   #monthStartMs = 0
@@ -105,7 +105,7 @@ export class UniqueKeyMaker {
     return this.nextBytes(nowMs).toString('latin1')
   }
 
-  /** Like `next`, as ASCII. The bytes are valid until the next call. */
+  /** Returns the next message id as ASCII bytes, which are valid until the next call. */
   nextBytes(nowMs: number): Buffer {
     if (nowMs < this.#monthStartMs || nowMs >= this.#monthEndMs) this.#setMonth(nowMs)
     const key = this.#key

@@ -68,11 +68,11 @@ export const PropertyName = {
   DLQ_ORIGIN_MESSAGE_ID: 'DLQ_ORIGIN_MESSAGE_ID',
   /** TernMQ only: the group that a record of a retry topic belongs to. */
   TERN_RETRY_GROUP: 'TERN_RETRY_GROUP',
-  /** TernMQ only: marks a retry that outlives the deletion of the topic in its `RETRY_TOPIC` at this broker. */
+  /** TernMQ only: marks a retry message that is kept when this broker deletes its original topic (`RETRY_TOPIC`). */
   TERN_RETRY_DETACHED: 'TERN_RETRY_DETACHED',
 } as const
 
-/** Property for deduplication, which a producer repeats when it resends. Unlike `PropertyName`, not reserved. */
+/** Property with a deduplication key, which a producer repeats when it resends. Applications may set it. */
 export const DEDUP_KEY = 'TERN_DEDUP_KEY'
 
 /** Priority of a message. It is not in `PropertyName`, because programs set it as a property of their own. */
@@ -98,8 +98,7 @@ export function parseProperties(text: string): Map<string, string> {
     let end = text.indexOf(PROPERTY_SEPARATOR, at)
     if (end < 0) end = text.length
     if (end - at >= PROPERTY_LENGTH_MIN) {
-      // the position of the next separator is kept: searching it again for every property would
-      // take quadratic time
+      // Reuse the separator's position, because searching again for every property would take quadratic time.
       if (separatorAt < at) separatorAt = text.indexOf(NAME_VALUE_SEPARATOR, at)
       if (separatorAt < 0) break
       if (separatorAt > at && separatorAt < end - 1) {

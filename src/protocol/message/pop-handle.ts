@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { isPopRetryTopicV2, isRetryTopic, popRetryTopicOf, popRetryTopicV2Of } from '../model/names.ts'
 
-/** Revive queue in the handles of ordered pops, which have no check point (KeyBuilder.POP_ORDER_REVIVE_QUEUE). */
+/** The revive queue id in the receipt handles of ordered pops, which have no check point (RocketMQ's KeyBuilder). */
 export const ORDER_REVIVE_QUEUE_ID = 999
 
 /** Origin of a popped message: the topic itself, its retry topic v1, or its retry topic v2 (ExtraInfoUtil). */
@@ -15,7 +15,7 @@ export type PopOrigin = (typeof popOrigins)[number]
  *     startOffset popTime invisibleTime reviveQueueId origin brokerName queueId queueOffset
  */
 export interface PopHandle {
-  /** First offset of the read that returned the message. */
+  /** The first queue offset that the pop read when it returned this message. */
   readonly startOffset: number
   /** Time of the pop, by the broker's wall clock. */
   readonly popTimeMs: number
@@ -61,14 +61,14 @@ function numberOf(digits: string | undefined, handle: string): number {
   )
 }
 
-/** Returns the origin of messages in this topic. */
+/** Returns the origin code for a pop handle: whether the topic is a normal one, or a v1 or v2 retry topic. */
 export function popOriginOf(topic: string): PopOrigin {
   if (isPopRetryTopicV2(topic)) return '2'
   return isRetryTopic(topic) ? '1' : '0'
 }
 
 /**
- * Returns the topic that contains the messages of this origin.
+ * Returns the normal or retry topic that a pop handle's origin code stands for.
  * @throws MqError invalidParameter if the origin is unknown
  */
 export function popTopicOf(topic: string, group: string, origin: string): string {
@@ -84,7 +84,7 @@ export function popTopicOf(topic: string, group: string, origin: string): string
   }
 }
 
-/** Formats an entry of `startOffsetInfo`. Entries are separated by `;`. */
+/** Formats one queue's entry in the pop response field `startOffsetInfo`. Entries are separated by `;`. */
 export function startOffsetInfo(topic: string, queueId: number, startOffset: number): string {
   return `${popOriginOf(topic)} ${queueId} ${startOffset}`
 }
@@ -99,7 +99,7 @@ export function queueOrderCountInfo(topic: string, queueId: number, count: numbe
   return `${popOriginOf(topic)} ${queueId} ${count}`
 }
 
-/** Formats an entry of `orderCountInfo` for one message. */
+/** Formats one message's delivery count for the pop response field `orderCountInfo`. */
 export function messageOrderCountInfo(
   topic: string,
   {

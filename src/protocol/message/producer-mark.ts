@@ -10,20 +10,20 @@ export const PRODUCER_MARK = 'TERN_PID'
 /** Maximum size of the property, with its name and both separators. */
 export const PRODUCER_MARK_BYTES_MAX = 64
 
-/** Sequences begin again at 0 after the largest 32-bit integer. */
-const SEQUENCES = 2 ** 31
+/** Kafka producer sequence numbers wrap to 0 after the largest signed 32-bit integer. */
+const SEQUENCE_MODULUS = 2 ** 31
 
-/** `commit` and `abort` are markers: they have no content, and end the transaction of their producer. */
+/** The kind of a Kafka producer's record. `commit` and `abort` are empty markers that end its transaction. */
 export type MarkKind = 'plain' | 'transactional' | 'commit' | 'abort'
 
 /** Mark kinds by their first letter, with which the property's value begins. */
-const KINDS: ReadonlyMap<number, MarkKind> = new Map(
+const KINDS_BY_LETTER: ReadonlyMap<number, MarkKind> = new Map(
   (['plain', 'transactional', 'commit', 'abort'] as const).map((kind) => [kind.charCodeAt(0), kind]),
 )
 
 const [VALUE_END, SPACE, DIGIT_0] = [2, 32, 48]
 
-/** A batch of records, as its producer has numbered it. No number is negative, and the id is a safe integer. */
+/** A Kafka producer's batch, with its id, epoch and sequence. None is negative, and the id is a safe integer. */
 export interface ProducerBatch {
   readonly producerId: number
   readonly epoch: number
@@ -41,7 +41,7 @@ export interface TransactionMarker {
 
 /** Returns the sequence that comes `count` records after another. */
 export function sequenceAfter(sequence: number, count: number): number {
-  return (sequence + count) % SEQUENCES
+  return (sequence + count) % SEQUENCE_MODULUS
 }
 
 /** Returns the properties of a marker. */
@@ -51,10 +51,10 @@ export function markerProperties({ epoch, isCommit, producerId }: TransactionMar
 
 /** Writes the producer property (id, epoch, sequence) for each record of a batch. One instance is reused. */
 export class ProducerMarkWriter {
-  readonly #common = new ByteView()
+  readonly #prefix = new ByteView()
   readonly #target = new ByteView()
-  #commonBytes = 0
-  /** The producer id for which the cached prefix `#common` was written. */
+  #prefixBytes = 0
+  /** The producer id for which the cached `#prefix` was written. */
   #producerId = -1
   #epoch = -1
   #isTransactional = false
@@ -62,7 +62,7 @@ export class ProducerMarkWriter {
   #count = 0
 
   constructor() {
-    this.#common.of(Buffer.alloc(PRODUCER_MARK_BYTES_MAX))
+    this.#prefix.of(Buffer.alloc(PRODUCER_MARK_BYTES_MAX))
   }
 
   begin({ count, epoch, firstSequence, isTransactional, producerId }: ProducerBatch): void {
@@ -71,7 +71,7 @@ export class ProducerMarkWriter {
     if (producerId === this.#producerId && epoch === this.#epoch && isTransactional === this.#isTransactional)
       return
     const text = `${PRODUCER_MARK}\u0001${isTransactional ? 't' : 'p'} ${producerId} ${epoch} `
-    this.#commonBytes = this.#common.buffer.write(text, 'latin1')
+    this.#prefixBytes = this.#prefix.buffer.write(text, 'latin1')
     this.#producerId = producerId
     this.#epoch = epoch
     this.#isTransactional = isTransactional
@@ -84,7 +84,7 @@ export class ProducerMarkWriter {
    */
   put(target: Buffer, at: number, index: number): number {
     this.#target.of(target)
-    let to = copyBytes(this.#target, at, this.#common, 0, this.#commonBytes)
+    let to = copyBytes(this.#target, at, this.#prefix, 0, this.#prefixBytes)
     to = putDigits(target, to, sequenceAfter(this.#firstSequence, index))
     target[to++] = SPACE
     to = putDigits(target, to, this.#count - index - 1)
@@ -100,7 +100,7 @@ export class ProducerMark {
   epoch = 0
   /** The record's own sequence; 0 for a marker. */
   sequence = 0
-  /** Number of records that follow in its batch. After a crash, the log may lack them. */
+  /** Number of records after this one in its producer batch. After a crash, the log may lack them. */
   restCount = 0
   #at = 0
 
@@ -108,14 +108,14 @@ export class ProducerMark {
     return this.kind === 'commit' || this.kind === 'abort'
   }
 
-  /** @returns whether the properties have a valid mark. If not, the fields mean nothing */
+  /** Parses a record's producer mark. Returns false if there is no valid one; this object's fields are then invalid. */
   read(properties: PropertyScan): boolean {
     const index = properties.find(PRODUCER_MARK)
     if (index < 0) return false
     const { buffer } = properties
     const end = properties.valueEnd(index)
     this.#at = properties.valueAt(index)
-    const kind = KINDS.get(buffer[this.#at++] as number)
+    const kind = KINDS_BY_LETTER.get(buffer[this.#at++] as number)
     if (kind === undefined) return false
     this.kind = kind
     this.producerId = this.#number(buffer, end)
@@ -141,7 +141,7 @@ export class ProducerMark {
   }
 }
 
-/** @param value from 0 to 2^31 - 1 */
+/** Writes a number from 0 to 2^31 - 1 as decimal digits, and returns the position after them. */
 function putDigits(target: Buffer, at: number, value: number): number {
   let end = at + 1
   for (let rest = value | 0; rest >= 10; rest = (rest / 10) | 0) end++

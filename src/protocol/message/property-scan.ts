@@ -10,10 +10,10 @@ export const PROPERTIES_MAX = 512
 const NAME_END = 1
 const VALUE_END = 2
 
-/** Longer texts are rare and not cached. */
+/** The longest property string whose layout is cached. Longer ones are rare. */
 const CACHED_BYTES_MAX = 512
 
-/** Length if no text is cached. */
+/** The value of the cached length while no property string is cached. */
 const NOT_CACHED = -1
 
 let lastLayout = 0
@@ -30,7 +30,7 @@ let lastLayout = 0
 export class PropertyScan {
   count = 0
   buffer: Buffer = Buffer.alloc(0)
-  /** Changes whenever the names or positions of the properties change. No two scans use the same number. */
+  /** An id of the current property layout. It changes with the names or positions, and is unique across instances. */
   layout = 0
   readonly #view = new ByteView()
   readonly #texts = new DecodedTextCache()
@@ -41,34 +41,34 @@ export class PropertyScan {
   readonly #valueEnd = new Int32Array(PROPERTIES_MAX)
   /** Positions of properties with a name but no value. */
   readonly #emptyAt: number[] = []
-  /** One bit for each existing name (`nameBit`). Makes searches for missing names fast, which are the most frequent. */
+  /** A 32-bit Bloom filter of the present property names. It speeds up the frequent searches for missing names. */
   #nameBits = 0
-  /** Search cache: the name that was last searched for each name bit, valid while the layout is the same. */
+  /** Lookup cache: the property name last searched in each hash bucket. Valid until the layout changes. */
   readonly #searchedNames = new Array<string>(32).fill('')
   readonly #foundIndices = new Int32Array(32)
   #searchedBits = 0
-  /** The cached text, four bytes per word, and the bits of each word that must be equal. */
+  /** The cached property string as 4-byte words, and for each word a mask of the bits that must match. */
   readonly #words = new Int32Array(CACHED_BYTES_MAX / 4)
-  readonly #fixed = new Int32Array(CACHED_BYTES_MAX / 4)
+  readonly #mustMatchBits = new Int32Array(CACHED_BYTES_MAX / 4)
   #cachedBytes = NOT_CACHED
   /**
-   * Length of the last scanned text. A text is cached only if it has the length of the previous
-   * one, because then a similar one is likely to follow.
+   * Length of the last scanned property string. A string is cached only if it has the same length as the previous one,
+   * because a similar one is then likely to follow.
    */
-  #walkedBytes = NOT_CACHED
+  #lastScannedBytes = NOT_CACHED
 
   /** @throws MqError messageIllegal if there are more than 512 properties */
   read(buffer: Buffer, at: number, end: number): void {
     this.buffer = buffer
     this.#at = at
     const view = this.#view.of(buffer)
-    if (end - at === this.#cachedBytes && this.#fits(view, at, end)) return
+    if (end - at === this.#cachedBytes && this.#matchesCachedLayout(view, at, end)) return
     this.#cachedBytes = NOT_CACHED
     this.layout = ++lastLayout
-    this.#walk(view, at, end)
+    this.#scanText(view, at, end)
     const bytes = end - at
-    if (bytes === this.#walkedBytes && bytes <= CACHED_BYTES_MAX) this.#remember(view, at, end)
-    this.#walkedBytes = bytes
+    if (bytes === this.#lastScannedBytes && bytes <= CACHED_BYTES_MAX) this.#cacheText(view, at, end)
+    this.#lastScannedBytes = bytes
   }
 
   /** @returns the index of the property with this name, -1 if there is none */
@@ -165,7 +165,7 @@ export class PropertyScan {
     return true
   }
 
-  #walk(view: DataView, at: number, end: number): void {
+  #scanText(view: DataView, at: number, end: number): void {
     this.count = 0
     clearList(this.#emptyAt)
     this.#nameBits = 0
@@ -173,7 +173,7 @@ export class PropertyScan {
     let nameAt = at
     let nameEnd = NOT_CACHED
     for (let i = at; i < end; i++) {
-      while (i + 4 <= end && below3In(view.getInt32(i)) === 0) i += 4
+      while (i + 4 <= end && separatorMaskOf(view.getInt32(i)) === 0) i += 4
       if (i === end) break
       const byte = view.getUint8(i)
       if (byte > VALUE_END) continue
@@ -189,28 +189,32 @@ export class PropertyScan {
   }
 
   /** Whether a text of the same length differs from the cached one only in values. */
-  #fits(view: DataView, at: number, end: number): boolean {
+  #matchesCachedLayout(view: DataView, at: number, end: number): boolean {
     for (let i = 0; at + 4 * i < end; i++) {
       const word = wordAt(view, at + 4 * i, end)
       const known = this.#words[i] as number
       if (word === known) continue
-      if (((word ^ known) & (this.#fixed[i] as number)) !== 0 || below3In(word) !== below3In(known))
+      if (
+        ((word ^ known) & (this.#mustMatchBits[i] as number)) !== 0 ||
+        separatorMaskOf(word) !== separatorMaskOf(known)
+      )
         return false
     }
     return true
   }
 
-  #remember(view: DataView, at: number, end: number): void {
+  #cacheText(view: DataView, at: number, end: number): void {
     this.#cachedBytes = end - at
     const wordCount = Math.ceil((end - at) / 4)
     for (let i = 0; i < wordCount; i++) this.#words[i] = wordAt(view, at + 4 * i, end)
-    this.#fixed.fill(-1, 0, wordCount)
+    this.#mustMatchBits.fill(-1, 0, wordCount)
     for (let index = 0; index < this.count; index++) {
       const valueEnd = this.#valueEnd[index] as number
       for (let i = (this.#nameEnd[index] as number) + 1; i < valueEnd; i++) {
-        // A byte with the value 3 must stay equal, because `below3In` may mistake it for a separator.
+        // Require a byte with the value 3 to stay equal, because `separatorMaskOf` may mistake it for a separator.
         if (view.getUint8(at + i) > 3)
-          this.#fixed[i >>> 2] = (this.#fixed[i >>> 2] as number) & ~(0xff000000 >>> (8 * (i & 3)))
+          this.#mustMatchBits[i >>> 2] =
+            (this.#mustMatchBits[i >>> 2] as number) & ~(0xff000000 >>> (8 * (i & 3)))
       }
     }
   }
@@ -238,7 +242,7 @@ export class PropertyScan {
   }
 }
 
-/** Returns one of 32 bits, depending on length and first byte of a name. */
+/** Hashes a property name to one of 32 bits, by its length and first byte. */
 function nameBit(length: number, first: number): number {
   return 1 << ((length * 7 + first) & 31)
 }
@@ -251,10 +255,7 @@ function wordAt(view: DataView, at: number, end: number): number {
   return word
 }
 
-/**
- * Marks the bytes of a word that are 0, 1 or 2. None is missed, but a 3 may be marked too if one of
- * these follows it.
- */
-function below3In(word: number): number {
+/** Returns a mask of a 4-byte word's bytes that are 0, 1 or 2. It misses none, but can include a 3 before one. */
+function separatorMaskOf(word: number): number {
   return (word - 0x03030303) & ~word & 0x80808080
 }

@@ -24,6 +24,6 @@ export function parseRecallHandle(text: string): RecallHandle {
     .toString()
     .split(' ')
   if (version !== VERSION || messageId === '') throw new MqError('badHandle', 'recall handle is invalid')
-  // An invalid time becomes -1, which counts as already passed.
+  // Treat an invalid delivery time as -1, which lies in the past.
   return { topic, brokerName, deliverMs: /^\d{1,15}$/.test(time) ? Number(time) : -1, messageId }
 }

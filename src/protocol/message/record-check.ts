@@ -7,7 +7,7 @@ import { MessageSysFlag } from './sys-flag.ts'
 const BODY_AT = 88
 const HOST_V6_BYTES = 12
 
-const INT32_COUNT = 4_294_967_296
+const TWO_POW_32 = 4_294_967_296
 const CRC_PROPERTY_HEAD = CRC_PROPERTY.readInt32BE(0)
 
 /**
@@ -28,7 +28,7 @@ export class RecordCheck {
     this.#topicBytes = topic.length
   }
 
-  /** Whether the record at `at` has this size, offset and queue offset, and a valid body. */
+  /** Whether the record at `at` has the expected size, log offset and queue offset, and an intact body. */
   isWhole(
     buffer: Buffer,
     at: number,
@@ -43,8 +43,8 @@ export class RecordCheck {
       view.getInt32(at) === bytes &&
       view.getInt32(at + 4) === RecordMagic.V1 &&
       view.getInt32(at + 12) === queueId &&
-      view.getInt32(at + 20) * INT32_COUNT + view.getUint32(at + 24) === queueOffset &&
-      view.getInt32(at + 28) * INT32_COUNT + view.getUint32(at + 32) === physicalOffset &&
+      view.getInt32(at + 20) * TWO_POW_32 + view.getUint32(at + 24) === queueOffset &&
+      view.getInt32(at + 28) * TWO_POW_32 + view.getUint32(at + 32) === physicalOffset &&
       this.#isRestIntact(view, at, at + bytes)
     )
   }
@@ -82,7 +82,7 @@ export class RecordCheck {
   }
 }
 
-/** Whether the record has a CRC of the whole record, judging by the beginning of that property. */
+/** Whether the properties seem to end with the whole-record CRC property, judging by its first bytes. */
 function hasCrcProperty(view: DataView, from: number, end: number): boolean {
   const at = end - CRC_PROPERTY_BYTES
   return at >= from && view.getInt32(at) === CRC_PROPERTY_HEAD

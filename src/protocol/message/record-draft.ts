@@ -45,23 +45,23 @@ export class RecordDraft {
   /** The record's sysFlag without the bits for IPv6 hosts, which are derived from the lengths of the hosts. */
   sysFlag = 0
   bornTimestampMs = 0
-  /** 4 or 16 bytes of address, then 4 bytes of port. */
+  /** The sender's address: 4 or 16 bytes of IP address, then 4 bytes of port. */
   bornHost: Buffer = EMPTY
   storeTimestampMs = 0
-  /** Same format as `bornHost`. */
+  /** The broker's address: 4 or 16 bytes of IP address, then 4 bytes of port. */
   storeHost: Buffer = EMPTY
   reconsumeTimes = 0
   preparedTransactionOffset = 0
   body: Buffer = EMPTY
   bodyAt = 0
   bodyEnd = 0
-  /** UTF-8. More than 127 bytes require a V2 record. */
+  /** The topic name in UTF-8. More than 127 bytes require a V2 record. */
   topic: Buffer = EMPTY
   /** First part of the properties, if they are in two buffers. One separator must be between both parts. */
   front: Buffer = EMPTY
   frontAt = 0
   frontEnd = 0
-  /** `name \u0001 value \u0002 ...` */
+  /** The buffer with the encoded properties: `name \u0001 value \u0002 ...` */
   properties: Buffer = EMPTY
   propertiesAt = 0
   propertiesEnd = 0
@@ -80,7 +80,7 @@ export class RecordDraft {
     return this.#batchCount() > 0
   }
 
-  /** Number of queue offsets that the record covers. Read from its bytes, so that a recovery finds the same. */
+  /** Number of queue offsets that the record covers. Read from its bytes, so that crash recovery counts the same. */
   get count(): number {
     return this.#batchCount() || 1
   }
@@ -163,7 +163,7 @@ export class RecordDraft {
 }
 
 /** Sets the offsets and the store time of a record that was encoded before they were known. */
-export function placeRecord(
+export function setRecordPosition(
   view: DataView,
   at: number,
   queueOffset: number,
@@ -184,7 +184,7 @@ export function renewCrc(record: Buffer, at: number, end: number): void {
 /** Returns the position of the CRC property at the end of the properties; `end` if there is none. */
 export function crcPropertyAt(properties: Buffer, at: number, end: number): number {
   const crcAt = end - CRC_PROPERTY_BYTES
-  // most messages have none, and a call of `compare` costs more than the rest of this function
+  // Check the first byte before calling the slow `compare`, because most messages have no CRC property.
   const mayHaveCrc = crcAt >= at && properties[crcAt] === CRC_PROPERTY[0]
   const hasCrc = mayHaveCrc && CRC_PROPERTY.compare(properties, crcAt, crcAt + CRC_PROPERTY.length) === 0
   return hasCrc ? crcAt : end

@@ -41,7 +41,7 @@ export class RecordExtras {
   readonly #reader = new VarintReader()
   #decoded = NONE
 
-  /** @param body has the body between `at` and `end`, not compressed */
+  /** Extracts a message's Kafka key, value and headers. @param body holds the uncompressed body in `[at, end)` */
   read(properties: PropertyScan, body: Buffer, at: number, end: number): void {
     this.isKeyNull = true
     this.valueAt = at
@@ -71,7 +71,7 @@ export class RecordExtras {
     if (bytes <= end - at && this.#parse(body, at, at + bytes)) this.valueAt += bytes
   }
 
-  /** @returns whether the extras are valid. If not, nothing is changed */
+  /** Parses the encoded extras. Returns false, and changes nothing, if they are invalid. */
   #parse(buffer: Buffer, at: number, end: number): boolean {
     const reader = this.#reader.begin(buffer, at, end)
     const keyBytes = reader.field(-1)

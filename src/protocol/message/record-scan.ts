@@ -11,7 +11,7 @@ import { MessageSysFlag } from './sys-flag.ts'
  */
 export type RecordKind = 'message' | 'blank' | 'empty' | 'cut' | 'bad'
 
-/** Maximum size of a valid record: the largest configurable body and everything else. */
+/** Maximum size of a valid record: the largest configurable body plus all other fields. */
 export const RECORD_BYTES_MAX = 512 * 1024 * 1024
 
 const CRC_DIGITS = 10
@@ -69,19 +69,24 @@ export class RecordScan {
     this.at = at
     this.bytes = 0
     this.hasValidLayout = false
-    if (end - at < 8) return end > at && !isZero(buffer, at, end) ? this.#bad('fewer than 8 bytes') : 'cut'
+    if (end - at < 8)
+      return end > at && !isZero(buffer, at, end) ? this.#reportInvalid('fewer than 8 bytes') : 'cut'
     const bytes = int32At(buffer, at)
     const magic = int32At(buffer, at + 4)
     if (bytes === 0 && magic === 0) return 'empty'
     this.bytes = bytes
     if (magic === RecordMagic.BLANK)
-      return bytes >= 8 ? 'blank' : this.#bad(`invalid blank record of ${bytes} bytes`)
-    if (magic !== RecordMagic.V1 && magic !== RecordMagic.V2) return this.#bad(`magic ${magic.toString(16)}`)
-    if (bytes < RECORD_BYTES_MIN || bytes > RECORD_BYTES_MAX) return this.#bad(`invalid record size ${bytes}`)
-    return end - at < bytes ? this.#cut() : this.#readMessage(magic === RecordMagic.V2, physicalOffset)
+      return bytes >= 8 ? 'blank' : this.#reportInvalid(`invalid blank record of ${bytes} bytes`)
+    if (magic !== RecordMagic.V1 && magic !== RecordMagic.V2)
+      return this.#reportInvalid(`magic ${magic.toString(16)}`)
+    if (bytes < RECORD_BYTES_MIN || bytes > RECORD_BYTES_MAX)
+      return this.#reportInvalid(`invalid record size ${bytes}`)
+    return end - at < bytes
+      ? this.#reportIncomplete()
+      : this.#readMessage(magic === RecordMagic.V2, physicalOffset)
   }
 
-  /** Stores the positions of a record that is known to be valid. */
+  /** Finds the positions of a record's fields without checking it. The record must be known to be valid. */
   readChecked(buffer: Buffer, at: number): void {
     this.buffer = buffer
     this.at = at
@@ -93,7 +98,7 @@ export class RecordScan {
     return this.#readFixed(v2) && this.#check(physicalOffset) ? 'message' : 'bad'
   }
 
-  /** Stores the positions of the parts. Returns false if a length exceeds the record. */
+  /** Finds the positions of the record's fields. Returns false if a length field exceeds the record. */
   #readFixed(v2: boolean): boolean {
     const { buffer, at } = this
     const recordEnd = at + this.bytes
@@ -135,7 +140,7 @@ export class RecordScan {
       return this.#fail(`invalid queue id ${this.queueId} or queue offset ${this.queueOffset}`)
     if (!isTopic(buffer, this.topicAt, this.topicEnd))
       return this.#fail('the topic contains invalid characters')
-    if (!arePairs(buffer, this.propertiesAt, this.propertiesEnd))
+    if (!canBeProperties(buffer, this.propertiesAt, this.propertiesEnd))
       return this.#fail('the properties are invalid')
     this.hasValidLayout = true
     const crc = bodyCrc(buffer, this.bodyAt, this.bodyEnd)
@@ -161,19 +166,19 @@ export class RecordScan {
     return false
   }
 
-  #cut(): RecordKind {
+  #reportIncomplete(): RecordKind {
     this.reason = 'the record is incomplete'
     return 'cut'
   }
 
-  #bad(reason: string): RecordKind {
+  #reportInvalid(reason: string): RecordKind {
     this.reason = reason
     return 'bad'
   }
 }
 
 /** Returns the commit log offset that is stored in a record. */
-export function ownOffsetOf(record: Buffer): number {
+export function storedLogOffsetOf(record: Buffer): number {
   return int64At(record, 28)
 }
 
@@ -183,8 +188,8 @@ function isZero(buffer: Buffer, at: number, end: number): boolean {
 }
 
 /**
- * Requires at least one byte and only visible characters. Less strict than the rules for clients,
- * because names of system topics contain those of clusters and brokers.
+ * Whether the bytes can be a topic name: not empty, and only visible characters. Less strict than the rules for
+ * clients, because system topic names contain cluster and broker names.
  */
 function isTopic(buffer: Buffer, at: number, end: number): boolean {
   for (let i = at; i < end; i++) if (byteAt(buffer, i) <= 32 || byteAt(buffer, i) === 127) return false
@@ -192,15 +197,15 @@ function isTopic(buffer: Buffer, at: number, end: number): boolean {
 }
 
 /**
- * Requires an empty text, or one with at least one separator between name and value. Clients may
- * send invalid properties, which are stored unchanged.
+ * Whether the bytes can be properties: empty, or with at least one name-value separator. The check is lenient, because
+ * invalid properties from clients are stored unchanged.
  */
-function arePairs(buffer: Buffer, at: number, end: number): boolean {
+function canBeProperties(buffer: Buffer, at: number, end: number): boolean {
   for (let i = at; i < end; i++) if (byteAt(buffer, i) === 1) return true
   return end === at
 }
 
-/** Visits consecutive records that are known to be valid. */
+/** Iterates over consecutive records that are known to be valid. */
 export function* recordsIn(records: Buffer, record = new RecordScan()): Generator<RecordScan, void, void> {
   for (let at = 0; at < records.length; at += record.bytes) {
     record.readChecked(records, at)

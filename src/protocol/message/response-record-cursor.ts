@@ -37,8 +37,7 @@ export class ResponseRecordCursor {
 
   #isIntact(at: number): boolean {
     const { length } = this.#bytes
-    // a response does not contain the offset of a record in the commit log, so the offset in the
-    // record itself is used
+    // Use the log offset in the record itself, because a response gives no other offset to check it against.
     const offset = length - at >= HEAD_BYTES ? int64At(this.#bytes, at + 28) : 0
     return this.record.read(this.#bytes, at, length, offset) === 'message'
   }

@@ -1,14 +1,14 @@
 /** Property with the sequence numbers of a producer's messages. Each queue has its own sequence. */
 export const SEQUENCE = 'TERN_SEQUENCE'
 
-/** Maximum number of unconfirmed sends that are repeated in a mark. */
-export const UNSURE_MAX = 32
+/** Maximum number of failed sends that one sequence property lists. */
+export const FAILED_SENDS_MAX = 32
 
 /** Sequence number of a message, and the state of the previous messages of its producer in the same queue. */
 export interface SequenceMark {
   /** Unique name of the producer. */
   readonly producer: string
-  /** Starts at 1. */
+  /** The message's sequence number, starting at 1. */
   readonly number: number
   /** All sends up to this number have ended. They were successful unless listed in `unsure`. */
   readonly settled: number

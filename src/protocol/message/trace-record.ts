@@ -29,7 +29,7 @@ export interface ConsumeStartTrace {
   readonly timeMs: number
   readonly region: string
   readonly group: string
-  /** Connects the records before and after a call. */
+  /** An id that links the trace records written before and after one listener call. */
   readonly requestId: string
   readonly messageId: string
   readonly retryTimes: number
@@ -62,13 +62,13 @@ export function decodeTraceRecords(body: string): TraceRecord[] {
   return traceLinesOf(body).map(({ record }) => record)
 }
 
-/** A record with its encoding, which differs between clients. */
+/** A trace record together with its original text, which differs between clients. */
 export interface TraceLine {
   readonly record: TraceRecord
   readonly text: string
 }
 
-/** Like `decodeTraceRecords`, but only for the records that contain `part`. */
+/** Decodes only those records of a trace message whose text contains `part`. */
 export function traceLinesOf(body: string, part = ''): TraceLine[] {
   return body.split(RECORD_END).flatMap((text) => {
     const record = text.includes(part) && recordOf(text.split(FIELD_SEPARATOR))

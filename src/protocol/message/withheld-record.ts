@@ -5,7 +5,7 @@ import { bodyCrc } from '../bytes/crc32.ts'
 import type { RecordScan } from './record-scan.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
-/** The tags code in the queue entry of a withheld record. A real tag can have this hash too. */
+/** The tag hash in the queue entry of a withheld record, a placeholder without content. A real tag can have it too. */
 export const WITHHELD_TAG = 0x7e57_1e1d
 
 const FieldAt = { BODY_CRC: 8, FLAG: 16, SYS_FLAG: 36, BORN_TIME: 40, BORN_HOST: 48 } as const

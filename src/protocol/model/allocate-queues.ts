@@ -25,7 +25,7 @@ export const VIRTUAL_NODES_DEFAULT = 10
  * more (`AVG`, the default).
  */
 export function allocateAveragely(allocation: QueueAllocation): MessageQueue[] {
-  const { index, clientCount, queues } = ordered(allocation)
+  const { index, clientCount, queues } = sortedAllocation(allocation)
   if (index < 0) return []
   const [share, extra] = [Math.floor(queues.length / clientCount), queues.length % clientCount]
   const start = index * share + Math.min(index, extra)
@@ -34,7 +34,7 @@ export function allocateAveragely(allocation: QueueAllocation): MessageQueue[] {
 
 /** Assigns queue i to client i modulo the number of clients (`AVG_BY_CIRCLE`). */
 export function allocateByCircle(allocation: QueueAllocation): MessageQueue[] {
-  const { index, clientCount, queues } = ordered(allocation)
+  const { index, clientCount, queues } = sortedAllocation(allocation)
   return queues.filter((_, position) => position % clientCount === index)
 }
 
@@ -50,7 +50,7 @@ export function allocateByConfig(configured: readonly MessageQueue[]): AllocateS
  */
 export function allocateByMachineRoom(rooms: ReadonlySet<string>): AllocateStrategy {
   return (allocation) => {
-    const { index, clientCount, queues } = ordered(allocation)
+    const { index, clientCount, queues } = sortedAllocation(allocation)
     if (index < 0) return []
     const near = queues.filter(({ brokerName }) => {
       const parts = brokerName.split('@')
@@ -74,7 +74,7 @@ export interface MachineRooms {
  */
 export function allocateNearby(rooms: MachineRooms, strategy: AllocateStrategy): AllocateStrategy {
   return (allocation) => {
-    if (ordered(allocation).index < 0) return []
+    if (sortedAllocation(allocation).index < 0) return []
     const queuesByRoom = groupBy(allocation.queues, (queue) => roomOf('queue', rooms.roomOfQueue(queue)))
     const clientsByRoom = groupBy(allocation.clientIds, (id) => roomOf('client', rooms.roomOfClient(id)))
     const ownRoom = rooms.roomOfClient(allocation.clientId)
@@ -95,13 +95,13 @@ export function allocateNearby(rooms: MachineRooms, strategy: AllocateStrategy):
  */
 export function allocateByConsistentHash(virtualNodes: number = VIRTUAL_NODES_DEFAULT): AllocateStrategy {
   return (allocation) => {
-    if (ordered(allocation).index < 0) return []
+    if (sortedAllocation(allocation).index < 0) return []
     const owners = new Map<number, string>()
     for (const id of allocation.clientIds) {
       for (let node = 0; node < virtualNodes; node++) owners.set(ringPosition(`${id}-${node}`), id)
     }
     const ring = [...owners.keys()].sort((left, right) => left - right)
-    return ordered(allocation).queues.filter((queue) => {
+    return sortedAllocation(allocation).queues.filter((queue) => {
       const position = ringPosition(messageQueueText(queue))
       const next = ring.find((candidate) => candidate >= position) ?? ring[0]
       return next !== undefined && owners.get(next) === allocation.clientId
@@ -116,7 +116,7 @@ export const allocateStrategies: ReadonlyMap<string, AllocateStrategy> = new Map
   ['CONSISTENT_HASH', allocateByConsistentHash()],
 ])
 
-function ordered({ clientId, queues, clientIds }: QueueAllocation) {
+function sortedAllocation({ clientId, queues, clientIds }: QueueAllocation) {
   const clients = [...clientIds].sort()
   return {
     index: clients.indexOf(clientId),

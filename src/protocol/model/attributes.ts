@@ -22,20 +22,20 @@ export const topicAttributeRules: AttributeRules = {
       [],
     ),
   },
-  'reserve.time': changeable(integerValidator(-1)),
-  'lite.topic.expiration': changeable(integerValidator(-1, 43_200)),
+  'reserve.time': changeableRule(integerValidator(-1)),
+  'lite.topic.expiration': changeableRule(integerValidator(-1, 43_200)),
 }
 
 /** Attributes of consumer groups (RocketMQ's SubscriptionGroupAttributes). */
 export const groupAttributeRules: AttributeRules = {
-  'priority.factor': changeable(integerValidator(0, 100)),
-  'lite.bind.topic': changeable(validateText),
-  'lite.sub.model': changeable(enumValidator(['Shared', 'Exclusive'], [])),
-  'lite.sub.reset.offset.exclusive': changeable(validateBoolean),
-  'lite.sub.reset.offset.unsubscribe': changeable(validateBoolean),
-  'lite.sub.client.quota': changeable(integerValidator(-1)),
-  'lite.sub.client.max.event.cnt': changeable(integerValidator(10)),
-  'lite.sub.wildcard': changeable(validateText),
+  'priority.factor': changeableRule(integerValidator(0, 100)),
+  'lite.bind.topic': changeableRule(validateText),
+  'lite.sub.model': changeableRule(enumValidator(['Shared', 'Exclusive'], [])),
+  'lite.sub.reset.offset.exclusive': changeableRule(validateBoolean),
+  'lite.sub.reset.offset.unsubscribe': changeableRule(validateBoolean),
+  'lite.sub.client.quota': changeableRule(integerValidator(-1)),
+  'lite.sub.client.max.event.cnt': changeableRule(integerValidator(10)),
+  'lite.sub.wildcard': changeableRule(validateText),
 }
 
 /**
@@ -84,7 +84,7 @@ export function alterAttributes(
   return altered
 }
 
-/** Drops attribute changes that are in effect already. A tool repeats them at each broker of a catalogue. */
+/** Drops attribute changes that are already in effect, because RocketMQ's tools repeat them at each broker. */
 export function withoutRepeated(
   rules: AttributeRules,
   current: ReadonlyMap<string, string> | undefined,
@@ -119,7 +119,7 @@ function checkChange(
   if (wrong !== undefined) throw attributeError(name, wrong)
 }
 
-function changeable(faultOf: AttributeRule['faultOf']): AttributeRule {
+function changeableRule(faultOf: AttributeRule['faultOf']): AttributeRule {
   return { isChangeable: true, faultOf }
 }
 

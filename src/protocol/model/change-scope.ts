@@ -14,17 +14,17 @@ export type ChangeScope = (typeof SCOPES)[number]
 /** Header field of a request: its `ChangeScope`. */
 export const SCOPE_FIELD = 'ternScope'
 
-/** Request field that names which of `read,write,perm` apply to all groups, even if this broker has the value. */
+/** Request field that lists which of `read,write,perm` to set at all broker groups, even if unchanged at this one. */
 export const EXPLICIT_VALUES_FIELD = 'ternStated'
 
-/** Header field of a response: the groups to which a change applies, joined by `;`. */
-export const CHANGED_GROUPS = 'ternChanged'
+/** Response header field with the broker groups that a topic or group change applies to, joined by `;`. */
+export const CHANGED_GROUPS_FIELD = 'ternChanged'
 
-/** Header field of a response: all groups of the catalogue, joined by `;`. */
-export const JOINED_GROUPS = 'ternJoined'
+/** Response header field with all broker groups of the catalogue, joined by `;`. */
+export const ALL_GROUPS_FIELD = 'ternJoined'
 
 /** Header field of a response: the write queues of a topic in the catalogue, such as `broker-a:4;broker-b:4`. */
-export const SHARED_QUEUES = 'ternQueues'
+export const QUEUE_COUNTS_FIELD = 'ternQueues'
 
 /** Test topic of `ternmq doctor`. It stays out of the catalogue, so tests work while the keeper group is down. */
 export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'

@@ -4,8 +4,8 @@ import type { TopicConfig } from './topic-config.ts'
 export type NameKind = 'topic' | 'group'
 
 /**
- * What the command line, the HTTP API, MCP and the dashboard know of a protocol. It is pure and small, because each
- * command loads it. A protocol omits the parts in which it does not differ from the stored form.
+ * How a protocol's names, messages and settings appear in the command line, the HTTP API, MCP and the dashboard. It is
+ * small and pure, because each command loads it. Parts that equal the stored form are omitted.
  */
 export interface Dialect {
   /** The protocol's name. */
@@ -14,7 +14,7 @@ export interface Dialect {
   readonly title: string
   /** Whether every broker serves the protocol, so that tools need not ask. */
   readonly isAlwaysServed?: boolean
-  /** Whether the protocol's clients can use only topics on one broker, or whose partitions a catalogue numbers. */
+  /** Whether clients address a topic by partition number, which needs one broker or a catalogue that numbers them. */
   readonly numbersPartitions?: boolean
   readonly checks?: PortChecks
   readonly names?: Names
@@ -49,7 +49,7 @@ export interface ClientMessageView {
 
 /** Converts keys and headers for a protocol in which plain properties cannot express them. */
 interface RecordMapping {
-  /** Returns the message as the protocol's clients see it. Undefined if its properties and body show all of it. */
+  /** Returns the message as the protocol's clients see it. Undefined if they see just its properties and body. */
   contentOf(message: StoredMessage): ClientMessageView | undefined
   /** The properties that give a message this key. */
   propertiesOfKey(key: Buffer): Record<string, string>
@@ -67,7 +67,7 @@ interface Partitioner {
 interface TopicSettings {
   /** Prefix of the settings' names in the output of `topic describe`. */
   readonly prefix: string
-  /** The settings that a topic has. Undefined if its broker does not support them. */
+  /** Returns a topic's protocol-specific settings. Undefined if its broker does not support them. */
   of(config: TopicConfig): ReadonlyMap<string, string> | undefined
   /** Says why a value is not fully honoured, such as `has no effect: ...`. Undefined if it is. */
   caveatOf?(name: string, value: string): string | undefined

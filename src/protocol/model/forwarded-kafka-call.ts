@@ -4,9 +4,9 @@ export interface ForwardedKafkaCall {
   readonly address: string
   /** The user who has logged in. Empty without users. */
   readonly user: string
-  /** Whether the client has connected to a `kafkaDirectPort`. Default: false. */
+  /** Whether the client connected to `kafkaDirectPort`, the port for the brokers' own network. Default: false. */
   readonly isDirect?: boolean
-  /** The whole frame. */
+  /** The client's whole Kafka request frame. */
   readonly frame: Buffer
   /** How long the sender waits for the response. */
   readonly timeoutMs: number

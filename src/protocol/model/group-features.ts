@@ -15,11 +15,11 @@ import type { JsonFields } from '../json/json-fields.ts'
 export interface GroupFeatures {
   /** The feature level: the group may use the features up to it. */
   readonly level: number
-  /** The level for `TABLE_FEATURES`, if only RocketMQ slaves keep `level` below it. */
+  /** The higher feature level that applies to `TABLE_FEATURES`, if only RocketMQ slaves keep `level` low. */
   readonly tableLevel?: number
   /** The level that each replica must support. `ternmq cluster upgrade` and the first use of a feature raise it. */
   readonly levelMin: number
-  /** The store format: the highest level of a used feature, without `TABLE_FEATURES`. */
+  /** The store's format version: the highest level among the used features, not counting `TABLE_FEATURES`. */
   readonly format: number
   /** The names of the used features, sorted. */
   readonly used: readonly string[]
@@ -29,8 +29,8 @@ export interface GroupFeatures {
 export const FIRST_LEVEL: GroupFeatures = { level: 1, levelMin: 1, format: 1, used: [] }
 
 /**
- * Features whose data is only in tables that RocketMQ slaves do not copy. Their use raises no level, so these slaves
- * stay. An older TernMQ replica is refused, because it lacks the feature's name.
+ * Features whose data is only in tables that RocketMQ slaves do not copy. Using them raises no feature level, so such
+ * slaves can stay. An older TernMQ replica that does not know the feature is refused.
  */
 export const TABLE_FEATURES: readonly FormatFeature[] = [CATALOGUE_FEATURE, SHARE_GROUPS]
 
@@ -38,11 +38,11 @@ export function isTableFeature(name: string): boolean {
   return TABLE_FEATURES.some((feature) => feature.name === name)
 }
 
-/** From this level on, `cleanFileForciblyEnable=auto` deletes no message for space. */
+/** From this feature level on, `cleanFileForciblyEnable=auto` deletes no unexpired message to free disk space. */
 export const NO_FORCED_CLEAN_LEVEL = 12
 
-/** Whether a full disk deletes no message by default. A RocketMQ slave lowers `level`, but does not change this. */
-export function keepsMessagesAt({
+/** Whether a broker group keeps unexpired messages on a full disk by default. RocketMQ slaves do not affect this. */
+export function keepsMessagesWhenFull({
   level,
   tableLevel = level,
 }: Pick<GroupFeatures, 'level' | 'tableLevel'>): boolean {
@@ -53,7 +53,7 @@ export function isRocketmq(release: Release | undefined): boolean {
   return release?.version === ROCKETMQ_RELEASE.version
 }
 
-/** Why a program cannot be part of a group, and what to do; undefined if it can. */
+/** Why a release is too old for a broker group's features, and what to do; undefined if it is not. */
 export function unsupportedBy(release: Release, { levelMin, used }: GroupFeatures): string | undefined {
   if (release.level < levelMin)
     return `${programOf(release)} does not support feature level ${levelMin} of this group. Replace it with ${programsSince(FIRST_VERSIONS[levelMin])}`

@@ -1,23 +1,23 @@
 import { MqError } from '../../base/errors.ts'
 import { JsonFields, readText } from '../json/json-fields.ts'
 
-/** Namespace of the NameServers' key-value configuration: the `NameHolder` of each brokerName. */
+/** The NameServer key-value namespace that records which Raft group holds each brokerName. */
 export const RAFT_GROUPS_NAMESPACE = 'TERNMQ_RAFT_GROUPS'
 
-/** Maximum group ids in each list of a lineage, so that the lists fit into a handshake. */
+/** Maximum number of Raft group ids in each list of a `GroupLineage`, so that the lists fit into a handshake. */
 const IDS_MAX = 32
 
 /** A Raft group's id, and its relation to earlier Raft groups with the same broker name. */
 export interface GroupLineage {
   /** The Raft group's id. Empty for a store that was never in a group. */
   readonly id: string
-  /** Groups that an operator has given up for this one. They are fenced wherever they are found. */
+  /** Ids of earlier Raft groups that an operator has replaced with this one. Their members are fenced when found. */
   readonly replaces: readonly string[]
-  /** Groups that were absent when this one began. This one may be a trial, so it avoids the NameServers they use. */
+  /** Raft groups that were absent when this one began. This one may be just a test, so it avoids their NameServers. */
   readonly follows: readonly string[]
   /** The group that replaces this one. Empty if none is known. */
   readonly replacedBy: string
-  /** Signatures of this lineage. Members pass on those of the first store, which may use an earlier haSecret. */
+  /** Signatures of this lineage. Members also forward the founding store's, which may use an earlier haSecret. */
   readonly proofs: readonly string[]
 }
 

@@ -8,9 +8,9 @@ export function topicAliasOf(name: string): string {
 
 /** Returns the stored name of a Kafka group id. Does not check the length. */
 export function groupAliasOf(groupId: string): string {
-  return groupId.replace(/[^\w.-]+/g, escaped).replaceAll('.', '%')
+  return groupId.replace(/[^\w.-]+/g, hexEscaped).replaceAll('.', '%')
 }
 
-function escaped(text: string): string {
+function hexEscaped(text: string): string {
   return Buffer.from(text).toString('hex').toUpperCase().replace(/../g, '|$&')
 }

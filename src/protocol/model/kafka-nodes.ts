@@ -2,7 +2,7 @@ import type { Endpoint } from '../../base/host.ts'
 
 /** The address that Kafka clients get for a broker. */
 export interface KafkaAddress extends Endpoint {
-  /** The address that clients of a `kafkaDirectPort` get instead. Omitted if the broker has no such port. */
+  /** The address given to clients that connect to the second port, `kafkaDirectPort`. Omitted without that port. */
   readonly direct?: Endpoint
 }
 
@@ -23,5 +23,5 @@ export interface KafkaNodes {
   readonly leaderId: number
 }
 
-/** The list of a broker that serves no Kafka clients. */
+/** The empty node list of a broker that serves no Kafka clients. */
 export const NO_KAFKA_NODES: KafkaNodes = { nodes: [], ownId: -1, leaderId: -1 }

@@ -118,14 +118,14 @@ export type KafkaSettingName = keyof typeof RULES
 export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES))
 
 /**
- * Whether a setting is kept when a request or file replaces all settings and omits it. Such a value is Kafka's default,
- * so nobody expects its omission to upload the topic or to change its retention.
+ * Whether a topic setting survives when a request or file replaces all settings and omits it. This applies to two
+ * values that are Kafka's defaults, so that an omission never starts uploads or changes retention.
  */
 export function isKeptIfOmitted([name, value]: readonly [string, string]): boolean {
   return value.toLowerCase() === (name === BY_RECORD_TIME ? 'true' : name === REMOTE_STORAGE && 'false')
 }
 
-/** Splits the value of a list. */
+/** Splits the value of a list setting into its items. */
 export function itemsOf(value: string): string[] {
   return value.split(',').map((each) => each.trim())
 }
@@ -149,7 +149,7 @@ export function checkedKafkaSetting(name: string, given: string | null): string 
   throw new MqError('invalidParameter', `${name} must be ${rule.expected}, got ${shown}`)
 }
 
-/** @throws MqError invalidParameter if the settings rely on a bucket */
+/** @throws MqError invalidParameter if the topic settings need tiered storage, for a broker without a bucket */
 export function checkWithoutBucket(settings: ReadonlyMap<string, string>): void {
   if (settings.get(REMOTE_STORAGE)?.trim().toLowerCase() === 'true')
     throw new MqError(

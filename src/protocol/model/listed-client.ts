@@ -12,11 +12,11 @@ export interface ListedClient {
   readonly language: string
   readonly version: string | undefined
   readonly protocol: string
-  /** When it was last active, in ms since 1970. */
+  /** When the client was last active, in ms since 1970. */
   readonly heartbeatMs: number | undefined
 }
 
-/** Header field of GET_ALL_PRODUCER_INFO that asks for the clients that gateways list. A TernMQ extension. */
+/** Header field of GET_ALL_PRODUCER_INFO that also asks for other protocols' clients. A TernMQ extension. */
 export const WITH_LISTED = 'withListed'
 
 /**

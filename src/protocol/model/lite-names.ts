@@ -49,7 +49,7 @@ export function checkLiteTopic(name: string): void {
     )
 }
 
-/** Checks an entry of INNER_MULTI_DISPATCH. RocketMQ ignores those without the prefix. @throws LiteError */
+/** Validates an LMQ name in INNER_MULTI_DISPATCH. Like RocketMQ, skips unprefixed names. @throws LiteError */
 export function checkLmq(name: string): void {
   if (name.startsWith(LMQ_PREFIX) && !isLmqName(name))
     throw new LiteError(

@@ -41,7 +41,7 @@ export const SystemTopic = {
   TIMER: 'rmq_sys_wheel_timer',
 } as const
 
-/** Internal topic of the records that outlive their log files (docs/operations/retention.md). In no topic table. */
+/** Internal topic of the records that outlive their log files (docs/operations/retention.md). No table lists it. */
 export const RETAINED_TOPIC = 'rmq_sys_kept'
 
 /** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */

@@ -4,7 +4,7 @@ export interface PartitionLayout {
   readonly count: number
   /** The broker groups that the requesting protocol's clients can reach. */
   readonly groups: readonly string[]
-  /** A group for each new partition. Default: they are spread evenly. */
+  /** The broker group for each new partition. Default: the partitions are spread evenly. */
   readonly assigned?: readonly string[] | undefined
   /** Whether the topic stores Kafka batches unsplit by default. */
   readonly hasWholeBatches: boolean

@@ -1,4 +1,4 @@
-export const MARK_BYTES = 8
+export const PROBE_ID_BYTES = 8
 
 /** How `ternmq doctor` checks a protocol's port. The `...Key` fields name keys of a broker's runtime information. */
 export interface PortChecks {
@@ -6,8 +6,8 @@ export interface PortChecks {
   readonly title: string
   readonly clients: string
   /**
-   * Name of the setting with the port's advertised address. A port with a mode setting may be unreachable, unless it is
-   * required or has an address.
+   * The name of the setting with the port's advertised address. An optional port may be unreachable, unless this is set
+   * or its mode is `required`.
    */
   readonly addressSetting: string
   readonly modeSetting?: string
@@ -19,11 +19,11 @@ export interface PortChecks {
   readonly warningKey?: string
   /** Runtime info key of the ids of the last probes that the port received, joined by spaces. */
   readonly marksKey: string
-  /** `key` is the runtime info key of the topics refused as static or on several brokers, joined by spaces. */
+  /** `key` is the runtime info key of the topics refused to this protocol: static ones, or on several brokers. */
   readonly refusedTopics?: { readonly key: string; readonly portSetting: string }
-  /** Whether a Raft member reads nothing at the port while there is no leader. */
+  /** Whether a Raft member reads nothing from this port while its group has no leader. */
   readonly needsLeader?: boolean
-  /** Returns the bytes of a probe, from which the port reads the probe's id `mark`. */
+  /** Encodes a probe request with the id `mark`, which the port records when it receives it. */
   encodeProbe(mark: string): Buffer
   /** Returns the addresses in the routes of a master, if the protocol has routes. */
   routedAddresses?(brokerName: string, ask: AskBroker): Promise<readonly string[] | undefined>

@@ -25,7 +25,7 @@ export interface MappingItem {
   readonly logicOffset: number
   /** Physical offset of the first message. */
   readonly startOffset: number
-  /** Reserved, like the next two fields. RocketMQ's tools leave them `UNDECIDED`. */
+  /** Unused, like the next two fields. RocketMQ's tools set them to -1. */
   readonly endOffset: number
   readonly timeOfStart: number
   readonly timeOfEnd: number
@@ -76,7 +76,7 @@ export function physicalOffset({ logicOffset, startOffset }: MappingItem, logica
 }
 
 /** The logical queues that the broker of a mapping leads, with their newest mapping items. */
-export function ledQueues({ bname, hostedQueues }: QueueMapping): Map<number, MappingItem> {
+export function queuesLedByBroker({ bname, hostedQueues }: QueueMapping): Map<number, MappingItem> {
   const newest = Array.from(hostedQueues, ([id, segments]) => [id, lastMappingItem(segments)] as const)
   return new Map(newest.filter(([, segment]) => segment.bname === bname))
 }
@@ -105,7 +105,7 @@ export function isLogicalQueue({ brokerName }: Pick<MessageQueue, 'brokerName'>)
 export function routedQueues(topic: string, mappingByBroker: FastJson): RoutedQueue[] {
   const infos = new JsonFields({ mappingByBroker }, 'route').table('mappingByBroker', (value, path) => {
     const fields = new JsonFields(value, path)
-    return { ...readHead(fields), ids: fields.numberedTable('currIdMap', readInteger) }
+    return { ...readMappingHeader(fields), ids: fields.numberedTable('currIdMap', readInteger) }
   })
   const oldestFirst = [...infos.values()].sort((a, b) => a.epoch - b.epoch)
   const newest = oldestFirst.at(-1)
@@ -127,7 +127,7 @@ export function queueMappingJson(mapping: QueueMapping): FastJson {
 /** What NameServers and clients get of a mapping (RocketMQ's TopicQueueMappingInfo). */
 export function queueMappingInfoJson(mapping: QueueMapping): FastJson {
   const { bname, dirty, epoch, scope, topic, totalQueues } = mapping
-  const currIdMap = new Map(Array.from(ledQueues(mapping), ([id, { queueId }]) => [id, queueId]))
+  const currIdMap = new Map(Array.from(queuesLedByBroker(mapping), ([id, { queueId }]) => [id, queueId]))
   return { bname, currIdMap, dirty, epoch, scope, topic, totalQueues }
 }
 
@@ -138,7 +138,7 @@ export function readQueueMapping(fields: JsonFields): QueueMapping {
   )
   const hostedQueues = new Map([...hosted].filter(([, segments]) => segments.length > 0))
   return {
-    ...readHead(fields),
+    ...readMappingHeader(fields),
     topic: fields.text('topic'),
     dirty: fields.flag('dirty', false),
     hostedQueues,
@@ -172,7 +172,9 @@ export function decodeMappedTopic(body: Buffer): MappedTopic {
   return readMappedTopic(JsonFields.ofBody(body, 'topic config'))
 }
 
-function readHead(fields: JsonFields): Pick<QueueMapping, 'bname' | 'epoch' | 'scope' | 'totalQueues'> {
+function readMappingHeader(
+  fields: JsonFields,
+): Pick<QueueMapping, 'bname' | 'epoch' | 'scope' | 'totalQueues'> {
   const totalQueues = fields.int32('totalQueues')
   if (totalQueues < 0 || totalQueues > TOPIC_QUEUES_MAX)
     throw new MqError('badBody', `totalQueues must be from 0 to ${TOPIC_QUEUES_MAX}, got ${totalQueues}`)

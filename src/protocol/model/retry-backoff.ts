@@ -9,7 +9,7 @@ const DELAYS_MS = [1, 5, 10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600
 
 export type Exponential = Readonly<typeof EXPONENTIAL>
 
-/** The delays of retries in ms. The last one of a list holds for all further retries. */
+/** The retry delays in ms: exponential, or a list whose last delay applies to all further retries. */
 export type Backoff = Exponential | { readonly next: readonly number[] }
 
 /**
@@ -30,7 +30,7 @@ export function readBackoff({
   return { next: own.length > 0 ? own : DELAYS_MS }
 }
 
-/** @param attempt the one that has failed, from 1 */
+/** Returns the delay before the next retry. @param attempt the number of the failed attempt, from 1 */
 export function delayMsOf(backoff: Backoff, attempt: number): number {
   if ('next' in backoff) return backoff.next[Math.min(attempt, backoff.next.length) - 1] ?? 0
   return Math.min(backoff.initial * backoff.multiplier ** (attempt - 1), backoff.max)

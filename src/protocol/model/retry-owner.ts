@@ -14,14 +14,14 @@ export interface RetryOwner {
   readonly topic?: string | undefined
 }
 
-/** Returns the owner of a retry topic if its name is derived from this group; otherwise undefined. */
+/** Returns the consumer group and topic that a retry topic's name encodes. Undefined if it is not `group`'s. */
 export function ownerIn(name: string, group: string): RetryOwner | undefined {
   if (name === retryTopicOf(group)) return { group }
   const topic = poppedTopicOf(group, name)
   return topic === name ? undefined : { group, topic }
 }
 
-/** Returns all owners whose retry topic would have this name. Their groups differ. */
+/** Returns each pair of consumer group and topic that could have a retry topic of this name. Names are ambiguous. */
 export function possibleOwnersOf(name: string): RetryOwner[] {
   if (!isRetryTopic(name)) return []
   const rest = name.slice(RETRY_TOPIC_PREFIX.length)
@@ -30,7 +30,7 @@ export function possibleOwnersOf(name: string): RetryOwner[] {
   return [{ group: rest }, ...Array.from(rest.matchAll(/(?<=.)_(?=.)/g), ({ index }) => cutAt(index))]
 }
 
-/** The topics in which an owner can have retries, whatever the settings are now. */
+/** All retry topics that a consumer group can have for its pulls or for a popped topic, under any naming setting. */
 export function retryTopicsOf({ group, topic }: RetryOwner): string[] {
   return topic === undefined
     ? [retryTopicOf(group)]

@@ -1,4 +1,4 @@
-/** JSON fragments that mark a prepared branch, or a coordinator whose commit is not settled. Strings escape them. */
+/** JSON fragments that show an unfinished commit across broker groups. They cannot occur unescaped in a string. */
 const SHARED_COMMIT_MARKERS = ['"isPrepared":true', '"isSettled":false']
 
 /** Whether a record in `PRODUCER_TRANSACTION_TOPIC` is a step of a commit that spans several broker groups. */

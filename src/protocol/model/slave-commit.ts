@@ -4,6 +4,6 @@ export interface SlaveCommit {
   readonly topic: string
   readonly queueId: number
   readonly offset: number
-  /** The offset reset count of the group and topic at the commit. Undefined if the broker does not count resets. */
+  /** How often the group's offsets in this topic had been reset before the commit. Undefined if that is not counted. */
   readonly resetCount?: number | undefined
 }

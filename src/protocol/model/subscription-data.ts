@@ -70,7 +70,7 @@ export function readSubscriptionData(fields: JsonFields): SubscriptionData {
   return runToEnd(readSubscriptionDataInSteps(fields))
 }
 
-/** Like `readSubscriptionData`, in steps. */
+/** Reads a subscription from JSON, in steps that can be paused. */
 export function* readSubscriptionDataInSteps(fields: JsonFields): Steps<SubscriptionData> {
   return {
     topic: fields.text('topic'),

@@ -34,7 +34,7 @@ export interface SubscriptionGroupConfig {
   readonly groupSysFlag: number
   readonly consumeTimeoutMinute: number
   readonly attributes: ReadonlyMap<string, string>
-  /** Passed on unchanged. Only ACL tools set it. */
+  /** The group's subscriptions, which only ACL tools set. The broker passes them on unchanged. */
   readonly subscriptionDataSet?: FastJson
 }
 
@@ -188,7 +188,7 @@ export function decodeSubscriptionGroupList(body: Buffer): SubscriptionGroupConf
   return runToEnd(decodeSubscriptionGroupListInSteps(body))
 }
 
-/** Like `decodeSubscriptionGroupList`, in steps. */
+/** Decodes a list of consumer group configurations, in steps that can be paused. */
 export function* decodeSubscriptionGroupListInSteps(body: Buffer): Steps<SubscriptionGroupConfig[]> {
   const fields = yield* JsonFields.ofBodyInSteps(body, 'subscription group list')
   return yield* fields.objectsInSteps('groupConfigList', readSubscriptionGroupConfig)

@@ -5,7 +5,7 @@ import { javaHashCode } from '../bytes/java-hash.ts'
 export interface TagExpression {
   /** The original expression, `*` if there is none. Used in heartbeats and connection lists. */
   readonly subString: string
-  /** Empty if all messages are accepted. */
+  /** The accepted tags. Empty if all messages are accepted. */
   readonly tags: ReadonlySet<string>
   /** Java hash codes of the tags. */
   readonly codes: ReadonlySet<number>
@@ -26,8 +26,8 @@ export function parseTagExpression(expression: string | null | undefined): TagEx
 }
 
 /**
- * Returns the `codes` of `parseTagExpression`, which are all that a broker needs to filter.
- * @param tags gets the tags
+ * Returns the Java hash codes of a tag expression's tags, which are all that a broker needs to filter.
+ * @param tags receives the tags
  * @throws as `parseTagExpression`
  */
 export function tagCodesOf(expression: string | null | undefined, tags?: Set<string>): Set<number> {

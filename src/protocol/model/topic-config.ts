@@ -37,7 +37,7 @@ export const TOPIC_QUEUES_MAX = 65_536
 /** Default number of queues per topic (RocketMQ 5.x TopicConfig). */
 export const TOPIC_QUEUES_DEFAULT = 16
 
-/** Shared by all topics without attributes, because there may be very many of them. */
+/** One empty map for all topics without attributes, which saves memory when there are very many topics. */
 const NO_ATTRIBUTES: ReadonlyMap<string, string> = new Map()
 
 /** Creates a topic configuration with RocketMQ's defaults, changed by `given`. */
@@ -142,9 +142,9 @@ export function parseTopicConfigText(text: string): TopicConfig {
 export interface TopicConfigTable {
   readonly topicConfigTable: ReadonlyMap<string, TopicConfig>
   readonly dataVersion: DataVersion
-  /** Version of the mapping table below. */
+  /** The version of the static topic mappings. */
   readonly mappingDataVersion: DataVersion
-  /** Mappings of static topics as JSON (`queue-mapping.ts`): for NameServers, and in full. */
+  /** The queue mappings of static topics as JSON: the short form for NameServers here, the full one in the next map. */
   readonly topicQueueMappingInfoMap: ReadonlyMap<string, FastJson>
   readonly topicQueueMappingDetailMap: ReadonlyMap<string, FastJson>
 }
@@ -158,7 +158,7 @@ export function topicConfigTableJson(table: TopicConfigTable): FastJson {
   return { ...topicTableJson([], table), topicConfigTable: new LazyTable(topics) }
 }
 
-/** Like `topicConfigTableJson`, for a list of topics. */
+/** Converts a list of topics to the JSON of a broker's topic table. */
 export function topicTableJson(
   configs: readonly TopicConfig[],
   rest: Omit<TopicConfigTable, 'topicConfigTable' | 'topicQueueMappingDetailMap'> & {
@@ -206,7 +206,7 @@ export function decodeTopicConfigList(body: Buffer): TopicConfig[] {
   return runToEnd(decodeTopicConfigListInSteps(body))
 }
 
-/** Like `decodeTopicConfigList`, in steps. */
+/** Decodes a list of topic configurations, in steps that can be paused. */
 export function* decodeTopicConfigListInSteps(body: Buffer): Steps<TopicConfig[]> {
   const fields = yield* JsonFields.ofBodyInSteps(body, 'topic config list')
   return yield* fields.objectsInSteps('topicConfigList', readTopicConfig)

@@ -18,7 +18,7 @@ export interface WantedTopic {
   readonly offsets: readonly number[]
 }
 
-/** A broker group's poll for new messages. It ends that group's earlier poll, and without topics returns at once. */
+/** A broker group's long poll for new messages. It replaces the previous poll; without topics, it returns at once. */
 export interface FeedPoll {
   readonly group: string
   readonly topics: readonly WantedTopic[]
@@ -40,7 +40,7 @@ export interface FeedBatch {
 export interface OutboxBatch {
   readonly topic: string
   readonly id: string
-  /** Id of the outbox at the source from which the records come. */
+  /** The id of the sending broker group's outbox that holds these records. */
   readonly outbox: string
   readonly records: Buffer
 }

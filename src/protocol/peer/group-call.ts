@@ -17,7 +17,7 @@ export interface CallFailure {
 }
 
 interface GroupCallTarget {
-  /** Returns the format of the call with this code. Throws if this broker does not serve it now. */
+  /** Returns the codec of the call with this request code. Throws if this broker does not serve the call now. */
   kindOf(code: number): PeerCall<unknown, unknown>
   /** Runs the call's handler, and waits for the Raft commit if the result needs that. */
   handle(kind: PeerCall<unknown, unknown>, call: unknown, withinMs: number): Promise<unknown>
@@ -34,7 +34,7 @@ export function encodeGroupCall<Call>(
   return { ...encoded, extFields, code: RequestCode.TERN_CALL_GROUP }
 }
 
-/** @throws the error of `errorOf`; MqError badBody */
+/** Decodes the response of another broker group. @throws the error of `errorOf`; MqError badBody */
 export function decodeGroupResult<Result>(
   kind: PeerCall<unknown, Result>,
   body: Buffer,

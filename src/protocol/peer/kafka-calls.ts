@@ -15,7 +15,7 @@ export const KAFKA_NODES: PeerCall<number, KafkaNodes> = {
   unserved: () => NO_KAFKA_NODES,
 }
 
-/** The response to `KAFKA_CALL` of a broker that has the port, but does not lead. */
+/** Throws the error for a forwarded Kafka request at a broker that is not the leader. */
 export function refuseAsFollower(): never {
   throw new MqError('notMaster', 'this broker does not lead the Kafka clients of its name at present')
 }

@@ -10,7 +10,7 @@ export interface PeerCall<Call, Result> {
   /** @throws MqError badBody */
   decodeResult(body: Buffer): Result
   /**
-   * Returns the result of a broker that does not serve the protocol.
+   * Returns the result to send if this broker does not serve the call's protocol.
    * @throws MqError notSupported
    */
   unserved(): Result

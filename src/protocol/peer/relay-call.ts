@@ -5,13 +5,13 @@ import { RequestCode } from '../frame/request-code.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import type { PeerCall } from './peer-call.ts'
 
-/** Asks a broker group's leader for a ticket to relay a client. Without fields, it only asks who leads. */
+/** Asks a group's leader for a ticket that allows relaying a client to it. An empty request only asks who leads. */
 export interface RelayRequest {
   /** A client for which the caller needs a ticket, as JSON. */
   readonly client?: string | undefined
   /** Proves that the sender of `client` knows the secret haSecret. */
   readonly proof?: string
-  /** Set by the receiver: whether the sender is on its machine. */
+  /** Whether the sender is on the receiver's machine. The receiver sets this field. */
   readonly isLocal?: boolean
   /** The tickets of relayed connections that must be closed. */
   readonly drained?: readonly string[]

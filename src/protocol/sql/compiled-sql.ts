@@ -29,7 +29,7 @@ export class CompiledSql {
     this.#evaluation = evaluation
   }
 
-  /** Cost of the last evaluation. Conditions count by their length, also if they read no property. */
+  /** The work that the last evaluation took, in steps. Each condition counts by its length, even without a property. */
   get steps(): number {
     return this.#evaluation.steps + (this.expression.length >> 2)
   }
@@ -40,7 +40,7 @@ export class CompiledSql {
     return this.#test(this.#evaluation) === Truth.TRUE && !this.#evaluation.isOutOfSteps
   }
 
-  /** Same as `matches`, but returns the exact result. */
+  /** Evaluates the expression for a message's properties: true, false, null or an error. */
   evaluate(properties: PropertyScan): SqlResult {
     this.#evaluation.begin(properties)
     const truth = this.#test(this.#evaluation)

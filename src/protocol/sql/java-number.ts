@@ -39,7 +39,7 @@ export function javaInteger(digits: string): JavaNumber | undefined {
   const value = BigInt(digits)
   if (value > LONG_MAX) return undefined
   if (value <= BigInt(INT_MAX)) return { type: 'int', value: Number(value) }
-  return { type: 'long', value: narrowed(value) }
+  return { type: 'long', value: numberIfSafe(value) }
 }
 
 /** Negates a number. Literals cannot reach Long.MIN_VALUE, the only long whose negation overflows. */
@@ -133,10 +133,10 @@ function digitsAt(source: Buffer, at: number, end: number): number | undefined {
 function longAt(source: Buffer, at: number, end: number, isNegative: boolean): number | bigint | undefined {
   const magnitude = BigInt(source.toString('latin1', at, end))
   const value = isNegative ? -magnitude : magnitude
-  return BigInt.asIntN(64, value) === value ? narrowed(value) : undefined
+  return BigInt.asIntN(64, value) === value ? numberIfSafe(value) : undefined
 }
 
-function narrowed(value: bigint): number | bigint {
+function numberIfSafe(value: bigint): number | bigint {
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value
 }

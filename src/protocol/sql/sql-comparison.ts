@@ -19,7 +19,7 @@ type Outcomes = readonly [Truth, Truth, Truth, Truth]
 
 const { TRUE, FALSE, NULL, FAULT } = Truth
 
-const outcomes: Readonly<Record<SqlOrder | '=', Outcomes>> = {
+const outcomesByOperator: Readonly<Record<SqlOrder | '=', Outcomes>> = {
   '=': [FALSE, TRUE, FALSE, FAULT],
   '<': [TRUE, FALSE, FALSE, FAULT],
   '<=': [TRUE, TRUE, FALSE, FAULT],
@@ -27,7 +27,7 @@ const outcomes: Readonly<Record<SqlOrder | '=', Outcomes>> = {
   '>=': [FALSE, TRUE, TRUE, FAULT],
 }
 
-const mirrored: Readonly<Record<SqlOrder, SqlOrder>> = { '<': '>', '<=': '>=', '>': '<', '>=': '<=' }
+const mirroredOperators: Readonly<Record<SqlOrder, SqlOrder>> = { '<': '>', '<=': '>=', '>': '<', '>=': '<=' }
 
 /**
  * Compiles `=`, which is not symmetric in RocketMQ (ComparisonExpression.doCreateEqual): NULL on
@@ -36,31 +36,32 @@ const mirrored: Readonly<Record<SqlOrder, SqlOrder>> = { '<': '>', '<=': '>=', '
  */
 export function equalTest(left: SqlOperand, right: SqlOperand): SqlTest {
   if (left.kind === 'property') {
-    if (right.kind === 'number') return numberTest(left.slot, right.number, outcomes['='], NULL)
+    if (right.kind === 'number') return numberTest(left.slot, right.number, outcomesByOperator['='], NULL)
     if (right.kind === 'text') return textTest(left.slot, right.bytes, NULL)
     if (right.kind === 'property') return propertyTest(left.slot, right.slot)
   }
   if (right.kind === 'property') {
-    if (left.kind === 'number') return numberTest(right.slot, left.number, outcomes['='], FALSE)
+    if (left.kind === 'number') return numberTest(right.slot, left.number, outcomesByOperator['='], FALSE)
     if (left.kind === 'text') return textTest(right.slot, left.bytes, FALSE)
   }
-  return (message) => equalValues(evaluated(left, message), evaluated(right, message))
+  return (message) => equalValues(evaluateOperand(left, message), evaluateOperand(right, message))
 }
 
 /** Compiles `<`, `<=`, `>` and `>=`. NULL on either side gives NULL. Two texts are compared as doubles. */
 export function orderTest(order: SqlOrder, left: SqlOperand, right: SqlOperand): SqlTest {
   if (left.kind === 'property') {
-    if (right.kind === 'number') return numberTest(left.slot, right.number, outcomes[order], NULL)
-    if (right.kind === 'property') return propertyOrderTest(left.slot, right.slot, outcomes[order])
+    if (right.kind === 'number') return numberTest(left.slot, right.number, outcomesByOperator[order], NULL)
+    if (right.kind === 'property') return propertyOrderTest(left.slot, right.slot, outcomesByOperator[order])
   }
   if (left.kind === 'number') {
-    if (right.kind === 'property') return numberTest(right.slot, left.number, outcomes[mirrored[order]], NULL)
+    if (right.kind === 'property')
+      return numberTest(right.slot, left.number, outcomesByOperator[mirroredOperators[order]], NULL)
     if (right.kind === 'number') {
-      const truth = outcomeOf(outcomes[order], compareNumbers(left.number, right.number))
+      const truth = outcomeOf(outcomesByOperator[order], compareNumbers(left.number, right.number))
       return () => truth
     }
   }
-  // The only case left is a minus before a non-number. It gives NULL, unless its operand fails.
+  // Only a unary minus on a non-number remains. It yields NULL, or an error if its operand fails.
   return (message) => {
     if (left.kind === 'test') return left.test(message)
     if (left.kind === 'property' && message.find(left.slot) < 0) return NULL
@@ -134,7 +135,7 @@ function outcomeOf(outcome: Outcomes, order: number): Truth {
   return outcome[order + 1] as Truth
 }
 
-function evaluated(operand: SqlOperand, message: SqlEvaluation): SqlValue {
+function evaluateOperand(operand: SqlOperand, message: SqlEvaluation): SqlValue {
   switch (operand.kind) {
     case 'number':
       return operand.number
@@ -164,8 +165,8 @@ function equalValues(left: SqlValue, right: SqlValue): Truth {
 }
 
 function equalNumber(number: JavaNumber, other: boolean | string | JavaNumber): Truth {
-  if (typeof other === 'object') return outcomeOf(outcomes['='], compareNumbers(number, other))
+  if (typeof other === 'object') return outcomeOf(outcomesByOperator['='], compareNumbers(number, other))
   if (typeof other === 'boolean') return FALSE
   const bytes = unpooledCopy(other)
-  return outcomeOf(outcomes['='], compareText(bytes, 0, bytes.length, number))
+  return outcomeOf(outcomesByOperator['='], compareText(bytes, 0, bytes.length, number))
 }

@@ -10,10 +10,10 @@ type BytesSearch = (bytes: Buffer, source: Buffer, at: number, end: number) => b
 
 const { TRUE, FALSE, NULL, FAULT } = Truth
 
-/** Native search is faster for values longer than this. */
+/** For property values longer than this, Node.js's native search is faster than a loop. */
 const LONG_VALUE_BYTES = 256
 
-/** `longSearch` looks for texts longer than this. */
+/** Search texts longer than this use the linear-time `longSearch`. */
 const LONG_TEXT_BYTES = 200
 
 const searches: Readonly<Record<SqlSearch, BytesSearch>> = {
@@ -44,9 +44,9 @@ export class SqlCompiler {
       case 'not':
         return not(this.test(condition.operand))
       case 'AND':
-        return joined(this.#tests(condition.operands), FALSE, TRUE)
+        return joinConditions(this.#tests(condition.operands), FALSE, TRUE)
       case 'OR':
-        return joined(this.#tests(condition.operands), TRUE, FALSE)
+        return joinConditions(this.#tests(condition.operands), TRUE, FALSE)
       case 'equal':
         return equalTest(this.#operand(condition.left), this.#operand(condition.right))
       case 'order':
@@ -95,7 +95,7 @@ function not(test: SqlTest): SqlTest {
  * Evaluates conditions from left to right until one decides the result or fails. If none decides,
  * the result is NULL if any condition is NULL.
  */
-function joined(tests: readonly SqlTest[], deciding: Truth, otherwise: Truth): SqlTest {
+function joinConditions(tests: readonly SqlTest[], deciding: Truth, otherwise: Truth): SqlTest {
   return (message) => {
     let result = otherwise
     for (const test of tests) {

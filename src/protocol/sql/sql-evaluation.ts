@@ -14,10 +14,10 @@ export type SqlTest = (message: SqlEvaluation) => Truth
  */
 export const STEPS_MAX = 100_000
 
-/** Number of bytes per step, as a shift. */
+/** log2 of the number of value bytes that count as one evaluation step. */
 const STEP_BYTES_SHIFT = 2
 
-const UNKNOWN = -2
+const NOT_LOOKED_UP = -2
 const NONE = -1
 
 const noProperties = new PropertyScan()
@@ -25,15 +25,15 @@ const noProperties = new PropertyScan()
 /** The message that an expression is evaluated for. One instance is reused for all messages. */
 export class SqlEvaluation {
   properties = noProperties
-  /** Index in the scan of each property that was looked up so far. */
-  readonly #found: Int16Array
+  /** For each property name that was looked up so far, its index in the `PropertyScan`. */
+  readonly #propertyIndexes: Int16Array
   readonly #names: readonly string[]
   #steps = 0
 
   /** @param names of the properties that the expression uses */
   constructor(names: readonly string[]) {
     this.#names = names
-    this.#found = new Int16Array(names.length)
+    this.#propertyIndexes = new Int16Array(names.length)
   }
 
   get steps(): number {
@@ -47,7 +47,7 @@ export class SqlEvaluation {
 
   begin(properties: PropertyScan): void {
     this.properties = properties
-    this.#found.fill(UNKNOWN)
+    this.#propertyIndexes.fill(NOT_LOOKED_UP)
     this.#steps = 0
   }
 
@@ -58,10 +58,10 @@ export class SqlEvaluation {
    */
   find(slot: number): number {
     if (this.isOutOfSteps) return NONE
-    let index = this.#found[slot] as number
-    if (index === UNKNOWN) {
+    let index = this.#propertyIndexes[slot] as number
+    if (index === NOT_LOOKED_UP) {
       index = this.properties.find(this.#names[slot] as string)
-      this.#found[slot] = index
+      this.#propertyIndexes[slot] = index
       this.#steps += this.properties.count
     }
     this.#steps += 1

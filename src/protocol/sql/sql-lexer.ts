@@ -29,7 +29,7 @@ export interface SqlToken {
   readonly kind: SqlTokenKind
   /** The original text. */
   readonly text: string
-  /** Start of the token. For the end of the text, position of the last character, as errors report it. */
+  /** The token's start position. The end-of-text token uses the last character's position, as errors report that. */
   readonly at: number
 }
 
@@ -65,16 +65,16 @@ export class SqlLexer {
     if (at >= this.#text.length) return { kind: 'end', text: '', at: Math.max(at - 1, 0) }
     const isString = this.#text[at] === QUOTE
     const token = isString ? this.#string() : (this.#name() ?? this.#number() ?? this.#sign())
-    if (!token) throw this.#fault()
+    if (!token) throw this.#lexicalError()
     this.#at = at + token.text.length
     return token
   }
 
   #skip(): void {
     while (
-      this.#take(blankPattern) !== undefined ||
-      this.#take(lineCommentPattern) !== undefined ||
-      this.#take(blockCommentPattern) !== undefined
+      this.#consumeMatch(blankPattern) !== undefined ||
+      this.#consumeMatch(lineCommentPattern) !== undefined ||
+      this.#consumeMatch(blockCommentPattern) !== undefined
     );
   }
 
@@ -106,7 +106,7 @@ export class SqlLexer {
     return end < 0 ? undefined : { kind: 'string', text: text.slice(this.#at, end), at: this.#at }
   }
 
-  #take(pattern: RegExp): string | undefined {
+  #consumeMatch(pattern: RegExp): string | undefined {
     const text = this.#match(pattern)?.[0]
     this.#at += text?.length ?? 0
     return text
@@ -117,7 +117,7 @@ export class SqlLexer {
     return pattern.exec(this.#text) ?? undefined
   }
 
-  #fault(): MqError {
+  #lexicalError(): MqError {
     const character = String.fromCodePoint(this.#text.codePointAt(this.#at) ?? 0)
     return new MqError(
       'subscriptionParseFailed',
@@ -139,7 +139,7 @@ export function lineAndColumnOf(text: string, at: number): string {
 
 /** Returns the name of a token kind in RocketMQ's errors. */
 export function tokenNameOf(kind: SqlTokenKind): string {
-  return images.get(kind) ?? `"${kind}"`
+  return tokenNames.get(kind) ?? `"${kind}"`
 }
 
 /** Compares kinds by their order in RocketMQ's errors. */
@@ -147,7 +147,7 @@ export function compareKinds(left: SqlTokenKind, right: SqlTokenKind): number {
   return kindOrder.indexOf(left) - kindOrder.indexOf(right)
 }
 
-const images: ReadonlyMap<SqlTokenKind, string> = new Map([
+const tokenNames: ReadonlyMap<SqlTokenKind, string> = new Map([
   ['end', '<EOF>'],
   ['integer', '<DECIMAL_LITERAL>'],
   ['float', '<FLOATING_POINT_LITERAL>'],

@@ -17,10 +17,10 @@ export type SqlNode =
 /** A node whose value is true, false or NULL. */
 export type SqlCondition =
   | { readonly kind: 'constant'; readonly value: boolean | null }
-  /** A property used as a condition. Its text is never true. */
+  /** A bare property name used as a condition. It is never true, whatever the property's text. */
   | { readonly kind: 'cast'; readonly name: string }
   | { readonly kind: 'not'; readonly operand: SqlCondition }
-  /** Operands from left to right. Consecutive joins are one node. */
+  /** AND or OR, with its operands from left to right. A chain such as `a AND b AND c` is one node. */
   | { readonly kind: 'AND' | 'OR'; readonly operands: SqlCondition[] }
   | { readonly kind: 'equal'; readonly left: SqlNode; readonly right: SqlNode }
   | { readonly kind: 'order'; readonly order: SqlOrder; readonly left: SqlNode; readonly right: SqlNode }

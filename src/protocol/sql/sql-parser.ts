@@ -105,9 +105,9 @@ class SqlParser {
       if (!kind) return left
       // after `a IS NULL`, no operator with higher precedence than IS may follow
       powerMax = infixPowers[kind]
-      // joined conditions are siblings; all other operators nest their left side
+      // Count the nesting of all operators except AND and OR, whose chains become one flat node.
       if (powerMax >= Precedence.EQUALITY && ++links > NESTING_MAX) throw this.#nestedTooDeep()
-      left = { node: this.#infixed(kind, left), at: left.at, end: this.#end }
+      left = { node: this.#parseInfix(kind, left), at: left.at, end: this.#end }
     }
   }
 
@@ -119,12 +119,12 @@ class SqlParser {
     return undefined
   }
 
-  #infixed(kind: Infix, left: Operand): SqlCondition {
-    this.#take()
+  #parseInfix(kind: Infix, left: Operand): SqlCondition {
+    this.#consumeToken()
     switch (kind) {
       case 'OR':
       case 'AND':
-        return this.#joined(kind, left)
+        return this.#parseAndOr(kind, left)
       case '=':
         return this.#equal(left)
       case '<>':
@@ -143,7 +143,7 @@ class SqlParser {
     }
   }
 
-  #joined(kind: 'OR' | 'AND', left: Operand): SqlCondition {
+  #parseAndOr(kind: 'OR' | 'AND', left: Operand): SqlCondition {
     const right = this.#expression(Precedence[kind] + 1)
     const first = this.#condition(left)
     const next = this.#condition(right)
@@ -158,13 +158,13 @@ class SqlParser {
       if (node.kind === 'constant' && node.value === null) throw parseError(`'NULL' cannot be compared.`)
     }
     if (left.node.kind === 'constant' && right.node.kind === 'literal') {
-      throw parseError(`'${this.#written(left)}' cannot be compared with '${this.#written(right)}'`)
+      throw parseError(`'${this.#sourceTextOf(left)}' cannot be compared with '${this.#sourceTextOf(right)}'`)
     }
     return { kind: 'equal', left: left.node, right: right.node }
   }
 
   #isNull({ node }: Operand): SqlCondition {
-    const isNegated = this.#takeIf('NOT')
+    const isNegated = this.#consumeIf('NOT')
     this.#require('NULL')
     const operand: SqlCondition = { kind: 'equal', left: node, right: { kind: 'constant', value: null } }
     return isNegated ? { kind: 'not', operand } : operand
@@ -175,7 +175,7 @@ class SqlParser {
       const { node } = operand
       const isText = node.kind === 'literal' && typeof node.value === 'string'
       if (isText || isCondition(node))
-        throw parseError(`Value '${this.#written(operand)}' cannot be compared.`)
+        throw parseError(`Value '${this.#sourceTextOf(operand)}' cannot be compared.`)
     }
     return { kind: 'order', order, left: left.node, right: right.node }
   }
@@ -183,7 +183,7 @@ class SqlParser {
   #containmentKind(): Containment {
     const kind = containmentKeywords.find((each) => this.#isNext(each))
     if (!kind) throw this.#unexpected()
-    this.#take()
+    this.#consumeToken()
     return kind
   }
 
@@ -203,8 +203,8 @@ class SqlParser {
     const [lowest, highest] = [numberOf(low.node), numberOf(high.node)]
     if (lowest && highest && compareNumbers(highest, lowest) < 0) {
       throw parseError(
-        `Illegal values of between, left value(${this.#written(low)}) must less than or equal to ` +
-          `right value(${this.#written(high)})`,
+        `Illegal values of between, left value(${this.#sourceTextOf(low)}) must less than or equal to ` +
+          `right value(${this.#sourceTextOf(high)})`,
       )
     }
     return { kind: 'AND', operands }
@@ -213,11 +213,11 @@ class SqlParser {
   #in(left: Operand, isNegated: boolean): SqlCondition {
     this.#require('(')
     const values = [this.#string()]
-    while (this.#takeIf(',')) values.push(this.#string())
+    while (this.#consumeIf(',')) values.push(this.#string())
     this.#require(')')
     const { node } = left
     if (node.kind !== 'property')
-      throw parseError(`Expected a property for In expression, got: ${this.#written(left)}`)
+      throw parseError(`Expected a property for In expression, got: ${this.#sourceTextOf(left)}`)
     return { kind: 'in', isNegated, name: node.name, values }
   }
 
@@ -225,42 +225,42 @@ class SqlParser {
     if (this.#nesting > NESTING_MAX) throw this.#nestedTooDeep()
     this.#nesting++
     const { at } = this.#peek()
-    const node = this.#prefixed()
+    const node = this.#parsePrefix()
     this.#nesting--
     return { node, at, end: this.#end }
   }
 
-  #prefixed(): SqlNode {
+  #parsePrefix(): SqlNode {
     const { kind, text } = this.#peek()
     switch (kind) {
       case 'NOT':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'not', operand: this.#condition(this.#unary()) }
       case 'TRUE':
       case 'FALSE':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'constant', value: kind === 'TRUE' }
       case 'NULL':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'constant', value: null }
       case 'integer':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'literal', value: integerOf(text) }
       case 'float':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'literal', value: floatOf(text) }
       case 'string':
         return { kind: 'literal', value: this.#string() }
       case 'name':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'property', name: text }
       case '(':
         return this.#parenthesized()
       case '-':
-        this.#take()
+        this.#consumeToken()
         return { kind: 'minus', operand: this.#unary().node }
       case '+':
-        this.#take()
+        this.#consumeToken()
         return this.#unary().node
       default:
         pushAll(this.#expected, operandStartKinds)
@@ -269,7 +269,7 @@ class SqlParser {
   }
 
   #parenthesized(): SqlNode {
-    this.#take()
+    this.#consumeToken()
     const { node } = this.#expression(Precedence.OR)
     this.#require(')')
     return node
@@ -279,7 +279,7 @@ class SqlParser {
     const { node } = operand
     if (isCondition(node)) return node
     if (node.kind === 'property') return { kind: 'cast', name: node.name }
-    throw parseError(`Expression will not result in a boolean value: ${this.#written(operand)}`)
+    throw parseError(`Expression will not result in a boolean value: ${this.#sourceTextOf(operand)}`)
   }
 
   #string(): string {
@@ -297,7 +297,7 @@ class SqlParser {
     return false
   }
 
-  #take(): SqlToken {
+  #consumeToken(): SqlToken {
     const token = this.#peek()
     this.#token = undefined
     this.#end = token.at + token.text.length
@@ -306,18 +306,18 @@ class SqlParser {
     return token
   }
 
-  #takeIf(kind: SqlTokenKind): boolean {
+  #consumeIf(kind: SqlTokenKind): boolean {
     if (!this.#isNext(kind)) return false
-    this.#take()
+    this.#consumeToken()
     return true
   }
 
   #require(kind: SqlTokenKind): SqlToken {
     if (!this.#isNext(kind)) throw this.#unexpected()
-    return this.#take()
+    return this.#consumeToken()
   }
 
-  #written({ at, end }: Operand): string {
+  #sourceTextOf({ at, end }: Operand): string {
     return this.#text.slice(at, end)
   }
 

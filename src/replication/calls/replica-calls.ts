@@ -18,7 +18,7 @@ export interface CallTransport {
   peers(): readonly string[]
   /** @returns false if the message is dropped */
   send(peer: string, message: Buffer): boolean
-  /** Returns this store's group id, which both sides must share. Omitted if the connection already proves that. */
+  /** Returns this store's group id, which caller and callee must share. Omitted if the connection proves that. */
   group?(): string
 }
 

@@ -10,7 +10,7 @@ export const DIGEST_BYTES_MAX = 1024 * 1024 * 1024
 /** The confirmed part of a local or remote commit log. Methods reject with disk and network errors. */
 export interface ComparedLog {
   span(): Promise<Span>
-  /** Returns a span's checksum. If that is not available now: the first gap in the checksums, or undefined. */
+  /** Returns a log span's checksum. If it has none yet: the first range without checksums, or undefined. */
   digest(span: Span): Promise<number | Span | undefined>
   marks(span: Span): Promise<readonly RecordChecksum[]>
 }
@@ -47,7 +47,7 @@ export function remoteLog(calls: Pick<ReplicaCalls, 'call'>, peer: string): Comp
   }
 }
 
-/** Responds to the calls of `remoteLog`. */
+/** Registers the handlers that let other replicas compare their log with this one. */
 export function serveLog(calls: Pick<ReplicaCalls, 'serve'>, log: ComparedLog): void {
   calls.serve('logSpan', async () => jsonOf(await log.span()))
   calls.serve('logDigest', async (request) => {

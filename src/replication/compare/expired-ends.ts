@@ -6,7 +6,7 @@ import type { ReplicaCalls } from '../calls/replica-calls.ts'
 
 const EXPIRED_ENDS_CALL = 'expiredEnds'
 
-/** Responds to `callForExpiredEnds`. */
+/** Registers the handler that gives other replicas the end offsets of queues whose messages have all expired. */
 export function serveExpiredEnds(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStore): void {
   calls.serve(EXPIRED_ENDS_CALL, (request) => {
     const fields = JsonFields.ofBody(request, 'request for the ends of queues')

@@ -1,16 +1,16 @@
 import { type ComparedLog, DIGEST_BYTES_MAX, RECORD_SPAN_BYTES_MAX } from './compared-log.ts'
 import { firstConflict, SEARCH_BYTES_MAX, type Span } from './record-checksums.ts'
 
-/** Pause between two runs of a comparison. */
+/** The pause between two comparisons of a log with another replica's. */
 export const COMPARE_INTERVAL_MS = 10_000
 
 /** The last records within this size are compared first. */
 const TAIL_BYTES = 1024
 
-/** Longer spans are compared by digest first, because their last record can be expensive to read. */
+/** Longer log spans are compared by checksum first, because their last record can be expensive to read. */
 const LONG_SPAN_BYTES = 256 * 1024
 
-/** Maximum splits at checksum gaps per comparison run, as each costs another digest. The rest waits for the next. */
+/** How often one comparison may split a span at a range without checksums. The rest waits for the next run. */
 const SPLITS_PER_RUN = 16
 
 /**
@@ -26,7 +26,7 @@ export class LogComparison {
   divergedAt: number | undefined
   readonly #localLog: ComparedLog
   readonly #otherLog: ComparedLog
-  /** Spans for which a log had no digest. Each run tries them again. */
+  /** The log spans for which one of the two logs had no checksum. Each run tries them again. */
   #uncomparedSpans: readonly Span[] = []
   #splitsLeft = 0
 
@@ -74,7 +74,7 @@ export class LogComparison {
     return this.#conflictIn({ from: Math.max(from, end - TAIL_BYTES), end })
   }
 
-  /** @returns the offset of the first conflict */
+  /** Searches a log span for differing records, and returns the offset of the first one. */
   async #search(span: Span, unknown: Span[]): Promise<number | undefined> {
     const { end, from } = span
     if (from >= end) return undefined
@@ -95,7 +95,7 @@ export class LogComparison {
     return isKnown ? this.#searchHalves(span, unknown) : this.#searchGap(span, unknown)
   }
 
-  /** Compares a span without digests. In a long span, the last records still reveal a lasting divergence. */
+  /** Compares a span that has no checksums. Of a long span only the last records, which show a lasting divergence. */
   async #searchGap(span: Span, unknown: Span[]): Promise<number | undefined> {
     const { end, from } = span
     const isShort = end - from <= RECORD_SPAN_BYTES_MAX

@@ -10,7 +10,7 @@ import {
 } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
-/** More than the largest record. It limits the search for a record's start in a long damaged range. */
+/** Limits the search for a record's start in a long damaged range. It exceeds the largest record. */
 export const SEARCH_BYTES_MAX = 16 * 1024 * 1024
 
 export interface Span {
@@ -72,7 +72,7 @@ function recordChecksumAt(store: MessageStore, from: number): RecordChecksum | u
   return isBlank ? { from, end, crc: 0 } : undefined
 }
 
-/** Whether a record may be stale or have damaged properties. Its own check misses both; the log checksums do not. */
+/** Whether a record may be stale or have damaged properties, which only the log's checksums detect, not its own CRC. */
 function mayBeDamaged({ checksums, damage }: MessageStore, bytes: Buffer, from: number): boolean {
   const record = new RecordScan()
   record.readChecked(bytes, 0)

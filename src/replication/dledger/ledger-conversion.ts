@@ -55,7 +55,7 @@ export class LedgerConversion {
   }
 
   /**
-   * @returns the offset of an incomplete entry at the end of the log, if there is one
+   * Runs the conversion. Returns the offset of an incomplete last entry, if there is one.
    * @throws MqError storeUnreadable when the log is damaged before its end; the disk's error
    */
   run(): number | undefined {
@@ -91,7 +91,7 @@ export class LedgerConversion {
   #convertLog(logDir: string): number | undefined {
     const disk = this.#disk
     const { ledgerLog } = this.#folders
-    // RocketMQ may have created files that it has not used yet
+    // Skip empty files, which RocketMQ may have created in advance.
     const names = filesIn(disk, ledgerLog).filter((name) => disk.dataEndSync(`${ledgerLog}/${name}`, 0) > 0)
     for (const name of names) {
       const path = `${ledgerLog}/${name}`

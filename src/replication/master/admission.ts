@@ -7,7 +7,7 @@ import { storeBytesOf } from '../segments/copy-start.ts'
 import type { HaIdentity, Refusal, SlaveHello } from '../stream/handshake.ts'
 import { crcOfRecord } from '../stream/record-mark.ts'
 
-/** Limits the search for a flipped bit. Over more bytes, a different message would too often match by chance. */
+/** The largest record that is checked for one flipped bit. A larger one would too often match by chance. */
 const FLIP_SEARCH_BYTES = 32 * 1024
 
 /** The master's identity, epochs and store, against which a connecting slave is checked. */
@@ -45,7 +45,7 @@ function divergenceOf(hello: SlaveHello, { epochs, store }: MasterState): Refusa
   const { storedEnd } = store
   // without a common epoch, only the last records can be compared
   const same = commonEnd(hello, { epochs, end: storedEnd })
-  // If the slave has no record after the common end, both may just have ended a file there.
+  // A longer slave log is not ahead if its only extra bytes are the padding at the end of a file.
   const hasMore = same !== undefined && same !== hello.end && (hello.lastRecord?.at ?? same) >= same
   const isAhead = hello.end > storedEnd || hasMore
   if (!isAhead && hasSlavesLastRecord(hello, store, same !== undefined)) return undefined
@@ -107,7 +107,7 @@ function lagRefusalOf(hello: SlaveHello, { epochs, store }: MasterState): Refusa
 
 /**
  * Whether the slave's last record is in this log too, or has already been deleted here.
- * @param hasCommonEpoch the result if either log is damaged at that record
+ * @param hasCommonEpoch returned if that record is damaged in either log
  */
 function hasSlavesLastRecord(
   { end, epochs, lastRecord, release }: SlaveHello,
@@ -120,7 +120,7 @@ function hasSlavesLastRecord(
   if (crc === lastRecord.crc) return true
   if (!hasCommonEpoch) return false
   if (store.damage.overlaps(lastRecord.at, end)) return true
-  // Accept a difference of one flipped bit, which the later log comparison handles.
+  // Accept records that differ in one flipped bit: that is damage, which the later log comparison handles.
   const bytes =
     crc >= 0 && supportsReplicaCalls(release) ? Math.min(end - lastRecord.at, FLIP_SEARCH_BYTES) : 0
   return changedBytes(crc ^ lastRecord.crc, bytes).some(({ isOneBit }) => isOneBit)

@@ -3,7 +3,7 @@ import { usesSegments } from '../../store/segments/segment-files.ts'
 import { ControlKind, encodeControl } from '../stream/handshake.ts'
 import type { SlaveLink } from './slave-link.ts'
 
-/** Sends `LogBounds` to slaves, ordered after the table changes that decide which older records are retained. */
+/** Sends the log's start and expiry offsets to slaves, after the table changes that decide what is retained. */
 export class BoundsSender {
   readonly #store: MessageStore
   readonly #sent = new WeakMap<SlaveLink, Buffer>()

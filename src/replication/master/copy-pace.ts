@@ -1,4 +1,4 @@
-/** Bytes that take about as long to read and send as one request takes to handle. */
+/** The number of log bytes that take about as long to read and send as one request takes to handle. */
 const STEP_BYTES = 64 * 1024
 
 /** Maximum bytes per turn, so that a slave does not get its whole backlog at once after a pause. */

@@ -56,15 +56,15 @@ interface HaMasterParts {
   readonly self: HaIdentity
   /** Called for an authenticated slave before its log is compared with this one. */
   readonly onProven?: (slave: SlaveHello) => void
-  /** Called for each TernMQ slave that begins to copy. */
+  /** Called for each TernMQ slave that begins to copy the log. */
   readonly onSlave?: (slave: SlaveHello) => void
   /** Called when a slave has reported the end of its log. */
   readonly onCopied?: () => void
-  /** Called when `caughtUpIds` may have grown. */
+  /** Called when another slave may have caught up. */
   readonly onCaughtUp?: () => void
   /** Returns the addresses of all known replicas. */
   readonly replicas?: () => readonly string[]
-  /** The stored replica count. `seen` is called with `caughtUpCount` whenever that may exceed it. */
+  /** The stored number of replicas. `raiseTo` is called whenever more brokers than that may have caught up. */
   readonly count?: { readonly value: number; raiseTo(count: number): void }
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
@@ -91,27 +91,27 @@ export class HaMaster implements ReplicationPolicy {
   readonly calls: ReplicaCalls
   readonly #parts: HaMasterParts
   readonly #links = new Set<SlaveLink>()
-  readonly #caughtUp = new Set<SlaveLink>()
+  readonly #caughtUpLinks = new Set<SlaveLink>()
   readonly #handshakes = new Map<SlaveLink, MasterHandshake>()
   readonly #rocketmqSlaves = new RocketmqSlaves()
   readonly #pendingConnections = new PendingConnections<SlaveLink>()
   readonly #refusals = new RefusedSlaves()
   readonly #replicationWait: ReplicationWait
   readonly #sortLimit: SortLimit
-  readonly #bounds: BoundsSender
+  readonly #boundsSender: BoundsSender
   readonly #timer: DeadlineTimer
   #heldMessages: HeldMessages | undefined
-  /** Whether `release` has left under-replicated messages in the queues. */
+  /** Whether ending strict replication has put messages with too few copies into the queues. */
   #hasUncopiedInQueues = false
   #listener: Listener | undefined
-  #tick: Timer | undefined
-  #unfollow: (() => void) | undefined
+  #tickTimer: Timer | undefined
+  #unsubscribeTables: (() => void) | undefined
   #isStopped = false
 
   constructor(parts: HaMasterParts) {
     this.#parts = parts
     this.#sortLimit = new SortLimit(parts.host.clock)
-    this.#bounds = new BoundsSender(parts.store)
+    this.#boundsSender = new BoundsSender(parts.store)
     this.calls = new ReplicaCalls(parts.host, slaveTransport(this.#links))
     serveLog(this.calls, localLog(parts.store))
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
@@ -148,7 +148,7 @@ export class HaMaster implements ReplicationPolicy {
   }
 
   caughtUpIds(): string[] {
-    return [...this.#caughtUp].flatMap(({ member }) => member?.replicaId ?? [])
+    return [...this.#caughtUpLinks].flatMap(({ member }) => member?.replicaId ?? [])
   }
 
   get lacksSlaves(): boolean {
@@ -175,7 +175,7 @@ export class HaMaster implements ReplicationPolicy {
     this.#confirm(this.copiedEnd() ?? this.#parts.store.storedEnd)
   }
 
-  /** Ends strict replication and confirms the held messages. No consumer may be left. */
+  /** Ends strict replication and confirms the messages that lack copies. No consumer may be connected. */
   release(): void {
     if (this.#heldMessages)
       this.#hasUncopiedInQueues = this.#heldMessages.end > 0 || this.#heldMessages.recoveredEnd > 0
@@ -201,9 +201,9 @@ export class HaMaster implements ReplicationPolicy {
   async stop(): Promise<void> {
     this.#isStopped = true
     this.calls.stop()
-    this.#tick?.cancel()
+    this.#tickTimer?.cancel()
     this.#timer.cancel()
-    this.#unfollow?.()
+    this.#unsubscribeTables?.()
     await this.#listener?.close()
     for (const link of [...this.#links]) link.end()
   }
@@ -250,13 +250,13 @@ export class HaMaster implements ReplicationPolicy {
     const copied = this.copiedEnd()
     if (copied !== undefined) this.#confirm(copied)
     this.#parts.onCopied?.()
-    if (this.#caughtUp.size < this.#links.size) this.#updateCaughtUp()
+    if (this.#caughtUpLinks.size < this.#links.size) this.#updateCaughtUp()
   }
 
   #updateCaughtUp(): void {
-    const before = this.#caughtUp.size
-    for (const link of this.#links) if (this.#isNearEnd(link)) this.#caughtUp.add(link)
-    if (this.#caughtUp.size > before) this.#parts.onCaughtUp?.()
+    const before = this.#caughtUpLinks.size
+    for (const link of this.#links) if (this.#isNearEnd(link)) this.#caughtUpLinks.add(link)
+    if (this.#caughtUpLinks.size > before) this.#parts.onCaughtUp?.()
   }
 
   #isNearEnd({ ackedEnd }: SlaveLink): boolean {
@@ -314,28 +314,28 @@ export class HaMaster implements ReplicationPolicy {
   }
 
   #closed(link: SlaveLink): void {
-    // Remember how much was sent to any slave, because a RocketMQ slave may later run on that store.
+    // Record how much log any slave was sent, because a RocketMQ slave may later run on that slave's store.
     this.#rocketmqSlaves.sent(link.sentEnd)
     if (!this.#links.delete(link)) return
     this.#pendingConnections.delete(link)
     this.#handshakes.delete(link)
-    this.#caughtUp.delete(link)
+    this.#caughtUpLinks.delete(link)
     if (link.member) this.calls.disconnected(link.member.address)
     if (link.ackedEnd >= 0 && !this.#isStopped)
       this.#parts.host.log.warn({ ...logFieldsOf(link), ackedEnd: link.ackedEnd }, 'a slave has disconnected')
     if (![...this.#links].some(({ member }) => member)) {
-      this.#unfollow?.()
-      this.#unfollow = undefined
+      this.#unsubscribeTables?.()
+      this.#unsubscribeTables = undefined
     }
   }
 
   #armTick(): void {
-    this.#tick ??= this.#parts.host.clock.after(TICK_MS, () => {
-      this.#tick = undefined
+    this.#tickTimer ??= this.#parts.host.clock.after(TICK_MS, () => {
+      this.#tickTimer = undefined
       const nowMs = this.#parts.host.clock.monoMs()
       this.#pendingConnections.tick(nowMs)
       for (const link of [...this.#links]) link.tick(nowMs)
-      for (const link of this.#links) this.#bounds.sendIfChanged(link)
+      for (const link of this.#links) this.#boundsSender.sendIfChanged(link)
       if (this.#links.size > 0 && !this.#isStopped) this.#armTick()
     })
   }
@@ -352,9 +352,9 @@ export class HaMaster implements ReplicationPolicy {
       return
     }
     const rocketmqSlaves = this.#rocketmqSlaves
-    // A master whose broker has not begun yet has no new epoch, so its whole log predates this start.
+    // Slaves can have the log from before this start. If the broker has not begun an epoch yet, that is all of it.
     rocketmqSlaves.sent(store.isUnused ? store.storedEnd : (epochs.list.at(-1)?.start ?? 0))
-    // the slave's former connection may still be open
+    // Include the open connections, because one may be this slave's former connection.
     for (const { isRocketmq, sentEnd } of this.#links) if (isRocketmq) rocketmqSlaves.sent(sentEnd)
     const start = rocketmqSlaves.startOf(reported, store.log.minOffset)
     if (typeof start !== 'number') this.#refuseHost(link, start.reason, start.isDiverged)
@@ -489,7 +489,7 @@ export class HaMaster implements ReplicationPolicy {
     void fetchLostQueueEnds({ calls: this.calls, logger: host.log, store }, hello.address)
   }
 
-  /** Sends the end offsets of expired queues. Finding them opens all queues, so the log stream does not wait. */
+  /** Sends the end offsets of expired queues. That opens all queues, so it runs beside the log stream. */
   async #sendExpired(link: SlaveLink): Promise<void> {
     const { host, store } = this.#parts
     try {
@@ -503,7 +503,7 @@ export class HaMaster implements ReplicationPolicy {
     }
   }
 
-  /** Sends the group's features, and disconnects slaves that lack them. Those learn why when they reconnect. */
+  /** Sends the group's format features, and disconnects slaves that lack them. They learn why when they reconnect. */
   #sendFeatures(): void {
     const { features } = this.#parts.store
     for (const link of [...this.#links]) {
@@ -518,7 +518,7 @@ export class HaMaster implements ReplicationPolicy {
     const sendAll = (frame: Buffer): void => {
       for (const link of this.#links) if (link.member) link.sendChanges(frame)
     }
-    this.#unfollow ??= this.#parts.tables.follow(
+    this.#unsubscribeTables ??= this.#parts.tables.follow(
       (lines) => sendAll(encodeControl(ControlKind.CHANGES, Buffer.from(lines))),
       (name, content) => sendAll(encodeTable(name, [content])),
     )

@@ -11,7 +11,7 @@ const REFUSAL =
 export class HeldMessages {
   /** Log offset after the held messages; 0 if there are none. */
   end = 0
-  /** The log end at startup until it is replicated, then 0. Needed because recovery puts held messages into queues. */
+  /** The log end at startup, until slaves have copied it; then 0. Recovery also queues messages that lack copies. */
   recoveredEnd = 0
   readonly #store: MessageStore
   readonly #log: Logger

@@ -14,29 +14,29 @@ interface PendingConnection {
  */
 export class PendingConnections<Link extends PendingConnection> {
   /** When each connection was opened, oldest first. */
-  readonly #since = new Map<Link, number>()
+  readonly #openedMs = new Map<Link, number>()
 
   add(link: Link, nowMs: number): void {
-    this.#since.set(link, nowMs)
-    const [oldest] = this.#since.keys()
-    if (this.#since.size > PENDING_CONNECTIONS_MAX && oldest) this.#drop(oldest)
+    this.#openedMs.set(link, nowMs)
+    const [oldest] = this.#openedMs.keys()
+    if (this.#openedMs.size > PENDING_CONNECTIONS_MAX && oldest) this.#drop(oldest)
   }
 
   /** Called when the connection is accepted or closed. */
   delete(link: Link): void {
-    this.#since.delete(link)
+    this.#openedMs.delete(link)
   }
 
   /** Closes connections that have waited too long. */
   tick(nowMs: number): void {
-    for (const [link, sinceMs] of [...this.#since]) {
+    for (const [link, sinceMs] of [...this.#openedMs]) {
       if (nowMs - sinceMs < HANDSHAKE_MS_MAX) return
       this.#drop(link)
     }
   }
 
   #drop(link: Link): void {
-    this.#since.delete(link)
+    this.#openedMs.delete(link)
     link.destroy()
   }
 }

@@ -6,7 +6,7 @@ export interface RocketmqRefusal {
 }
 
 /** Advice for the operator of a diverged RocketMQ slave. */
-export const SAVE_OR_DELETE =
+export const DIVERGED_SLAVE_ADVICE =
   'Delete its store. If it was the master, save its last messages first: see docs/operations/replication.md#move-from-rocketmq'
 
 /**
@@ -23,9 +23,9 @@ export class RocketmqSlaves {
   }
 
   /**
-   * @param reported the slave's first report: the end of its log
+   * Returns the log offset at which a RocketMQ slave's stream begins, or a refusal.
+   * @param reported the end of the slave's log
    * @param minOffset start of the master's log
-   * @returns the offset at which its stream begins
    */
   startOf(reported: number, minOffset: number): number | RocketmqRefusal {
     // Allow offset 1: no message ends there, and an empty TernMQ slave reports it to get the whole log.
@@ -33,7 +33,7 @@ export class RocketmqSlaves {
       return {
         reason:
           `it has messages that this master does not have: it ends at ${reported}, but can only have ` +
-          `the log up to ${this.#sentEnd}. ${SAVE_OR_DELETE}`,
+          `the log up to ${this.#sentEnd}. ${DIVERGED_SLAVE_ADVICE}`,
         isDiverged: true,
       }
     // A new slave reports 0. Send it the whole log, although RocketMQ would send only the last file.

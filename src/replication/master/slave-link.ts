@@ -10,7 +10,7 @@ import { ChangeQueue } from './change-queue.ts'
 import { CopyPace } from './copy-pace.ts'
 import { LogSource } from './log-source.ts'
 
-/** Bytes sent at once. */
+/** The number of bytes sent to a slave in one write. */
 const SEND_BYTES = 256 * 1024
 
 /** Maximum total size of the table changes queued for one slave. */
@@ -63,7 +63,7 @@ export class SlaveLink {
   #isLoading = false
   /** Whether sending is paused until the next turn, so that other connections are served. */
   #isYielding = false
-  /** Whether the connection has backpressure. Until it drains, it still uses `#sendBuffer`. */
+  /** Whether the connection has backpressure. It then still references `#sendBuffer`, which must not be reused. */
   #hasBackpressure = false
   /** Whether the connection is closed, or will be. */
   #isClosed = false
@@ -103,7 +103,7 @@ export class SlaveLink {
     })
   }
 
-  /** Whether the slave follows RocketMQ's protocol, without a check of its log. */
+  /** Whether the slave uses RocketMQ's replication protocol, which cannot verify the slave's log. */
   get isRocketmq(): boolean {
     return this.#reader.isRocketmq
   }
@@ -196,7 +196,7 @@ export class SlaveLink {
       this.write(this.#idleFrame())
   }
 
-  /** A keep-alive frame. A heartbeat means "caught up" to a TernMQ slave, so a stalled slave gets a no-op instead. */
+  /** A keep-alive frame. A heartbeat tells a TernMQ slave that it has caught up, so a lagging one gets a no-op. */
   #idleFrame(): Buffer {
     const { damage, storedEnd } = this.#parts.store
     if (this.member && (this.#sentEnd < storedEnd || damage.isEndOpen))

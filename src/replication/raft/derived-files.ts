@@ -11,13 +11,13 @@ import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
 import { ticksOf } from './timing.ts'
 
-/** The index file of a derived folder. It lists the other files, and is the only one that may change. */
+/** The index file in a folder of derived files, such as the timer index. It lists the others, and alone may change. */
 const INDEX_NAME = 'snapshot'
 
 const PART_SUFFIX = '.part'
 const PART_BYTES = 256 * 1024
 
-/** The interval between copy rounds, and also the response timeout. */
+/** The pause between two copies of the leader's derived files, and also the response timeout. */
 const ROUND_TICKS = ticksOf(5000)
 
 type Member = Pick<Peer, 'report' | 'send'>

@@ -59,12 +59,12 @@ export class DivergenceCheck {
     this.#queueEnds = new QueueEndsCheck({ ...parts, peers: compared }, parts.peers.values())
   }
 
-  /** Whether this member must get the end offsets of expired queues from another member before it appends. */
+  /** Whether this member must fetch the end offsets of fully expired queues from another member before it appends. */
   get awaitsQueueEnds(): boolean {
     return this.#queueEnds.isAwaited(this.#agreeingPeers.filter((peer) => this.#comparisons.has(peer)))
   }
 
-  /** Why this member follows no leader, and what to do; undefined if the logs are not the reason. */
+  /** Why diverged logs keep this member from following a leader, and what to do. Undefined if they do not. */
   get problem(): string | undefined {
     if (this.#agreeingPeers.some(({ report }) => report?.isLeader)) return undefined
     const names = [...this.#comparisons.values()].filter(differs).map(({ peer }) => peer.name)
@@ -94,13 +94,13 @@ export class DivergenceCheck {
   /** Whether a member's message may be passed to the Raft engine. */
   admits(peer: Peer, { kind, position, term }: Envelope): boolean {
     const { log, store } = this.#parts
-    // The member's last report may have arrived before this node was created.
+    // Process the member's last report now, because it may have arrived before this Raft node was created.
     if (!this.#comparisons.has(peer)) this.peerChanged(peer)
     const pair = this.#comparisons.get(peer)
     if (pair && differs(pair)) return false
     if (kind === 'vote') return this.commits.admits(position)
     if (!pair || (kind !== 'append' && kind !== 'snapshot') || term < log.state.term) return true
-    // Detect a committed term mismatch here: the leader would ignore the engine's rejection as stale.
+    // Detect a committed entry with another term here, because the leader would ignore the engine's rejection.
     const own = position.index <= log.applied ? log.endAt(position.index) : undefined
     if (own && own.term !== position.term) {
       this.#onConflictingEntries(peer)
@@ -109,7 +109,7 @@ export class DivergenceCheck {
     return pair.comparison.isTailSame || store.log.files.isEmpty
   }
 
-  /** Whether a snapshot's messages may be appended to this log. False while unknown; the leader offers it again. */
+  /** Whether the messages of the leader's snapshot may be appended to this log. False until the logs are compared. */
   mayCopy(peer: Peer, { logEnd }: EntryEnd): boolean {
     const { confirmedEnd, log } = this.#parts.store
     const pair = this.#comparisons.get(peer)
@@ -179,7 +179,7 @@ export class DivergenceCheck {
     this.commits.forget(peer.name)
   }
 
-  /** Ends the node if its log differs from a majority's. A serving leader counts as a majority for its entries. */
+  /** Ends this Raft node if its log differs from a majority's, or its committed entries from a serving leader's. */
   #endIfDiverged(): void {
     const { end, log, roster } = this.#parts
     const differing = [...this.#comparisons.values()].filter(
@@ -201,7 +201,7 @@ function differs({ comparison, hasOtherEntries }: PeerComparison): boolean {
   return hasOtherEntries || comparison.divergedAt !== undefined
 }
 
-/** Whether two committed entries cannot be in the same log, where terms and offsets never decrease. */
+/** Whether two committed entries contradict each other, given that terms and offsets never decrease in a log. */
 function contradicts(one: EntryEnd | undefined, other: EntryEnd): boolean {
   const falls = (first: EntryEnd, second: EntryEnd): boolean =>
     first.index <= second.index && (first.term > second.term || first.logEnd > second.logEnd)

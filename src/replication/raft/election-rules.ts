@@ -12,7 +12,7 @@ import type { Timing } from './timing.ts'
 const FAST_ELECTION_FACTOR = 3
 const FAST_ELECTION_MS = 1000
 
-/** An unfit member waits this long without a leader before it campaigns. */
+/** A member that is unfit to lead waits this long without a leader before it starts an election. */
 const UNFIT_WAIT_MS = 3000
 
 interface ElectionRulesParts {
@@ -36,20 +36,20 @@ export class ElectionRules {
   #fastElectionTicks = 0
   /** Remaining ticks in which this member may campaign because the leader has transferred leadership to it. */
   #transferTicks = 0
-  /** Voters whose previous store is missing, so that this member cannot learn which entries it has lost. */
+  /** Voters whose previous store is missing, so that this member cannot ask them which entries it has lost. */
   #lostVoters: readonly string[] = []
 
   constructor(parts: ElectionRulesParts) {
     this.#parts = parts
   }
 
-  /** This member's `LeaderFitness.weight`, or `BARRED_WEIGHT` if it may lack entries. */
+  /** How unfit this member is to lead: 0 if it is fit, and `BARRED_WEIGHT` if it may lack entries. */
   get weight(): number {
     const { fitness, log } = this.#parts
     return this.mayVoteFor(log.last) ? fitness.weight : BARRED_WEIGHT
   }
 
-  /** Explains to the operator why this member stays in doubt about lost entries; undefined if waiting will help. */
+  /** Tells the operator why this member cannot find out whether it has lost entries. Undefined if waiting will help. */
   get problem(): string | undefined {
     if (this.#lostVoters.length === 0) return undefined
     return `it may have lost messages that it had confirmed, and their other copy is missing: the previous store of ${this.#lostVoters.join(' and of ')}. Put that back if it exists. ${MAJORITY_LOST_ADVICE}`
@@ -64,7 +64,7 @@ export class ElectionRules {
     return weight === 0 || isNeeded || !this.#hasFitCandidate
   }
 
-  /** Called when a leader with this handicap weight transfers leadership. Returns whether this member campaigns. */
+  /** Handles a leadership transfer from a leader with this unfitness weight. Returns whether this member campaigns. */
   acceptsTransfer(leaderWeight: number): boolean {
     if (this.weight < leaderWeight) this.#transferTicks = this.#parts.timing.electionTicks.min
     return this.mayCampaign
@@ -75,7 +75,7 @@ export class ElectionRules {
     return this.#isOnlyVoter(this.#parts.roster()) && this.weight < BARRED_WEIGHT
   }
 
-  /** @param last the last entry of the candidate */
+  /** Whether this member may vote for a candidate whose log ends at `last`. */
   mayVoteFor(last: LogPosition): boolean {
     const { positionMin, isInDoubt } = this.#parts.log.state
     return !isInDoubt && !isBefore(last, positionMin)
@@ -96,14 +96,14 @@ export class ElectionRules {
     this.#leaderlessTicks = hasLeader ? 0 : this.#leaderlessTicks + 1
     if (this.#transferTicks > 0) this.#transferTicks--
     if (this.#parts.log.state.isInDoubt) this.#findPositionMin()
-    // Stop the timer: a sole voter wins without vote requests, so `mayCampaign` could not block it.
+    // Stop the election timer of a sole voter that may not lead, because it would win without asking for votes.
     if (this.#isOnlyVoter(this.#parts.roster()) && !this.mayLeadAlone) return 0
     if (this.#fastElectionTicks === 0) return 1
     this.#fastElectionTicks--
     return FAST_ELECTION_FACTOR
   }
 
-  /** Whether another voter is fit and would get this member's vote. Skips a leader, which may have just failed. */
+  /** Whether another voter is fit to lead and would get this member's vote. Skips the leader, which may have failed. */
   get #hasFitCandidate(): boolean {
     const { log, peers, roster } = this.#parts
     const voters = votersOf(roster())
@@ -123,8 +123,8 @@ export class ElectionRules {
   }
 
   /**
-   * Finds `positionMin` after entry loss. A leader has all committed entries; without one, each is at some other voter.
-   * A store that is being replaced is not needed: the others synced all entries when its successor joined.
+   * After losing entries, finds how far a candidate's log must reach to get this member's vote. It asks the leader, or
+   * else all other voters, except one whose store is being replaced: the others synced all entries at that time.
    */
   #findPositionMin(): void {
     const { log, logger, peers, reachesAll, roster } = this.#parts

@@ -16,7 +16,7 @@ import type { RaftTables } from './raft-tables.ts'
 import { SnapshotCopy, type SnapshotOffer } from './snapshot-copy.ts'
 import type { StateMachine } from './state-machine.ts'
 
-/** A follower refuses entries while this many bytes are unsynced. The limit is lower if memory is short. */
+/** A follower refuses entries while this many log bytes are unsynced. The limit is lower if memory is short. */
 const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
 
 interface RaftInboxParts {
@@ -75,12 +75,12 @@ export class RaftInbox {
     if (kind === 'vote') return elections.mayVoteFor(position)
     if (kind === 'timeoutNow') return elections.acceptsTransfer(report?.weight ?? 0)
     if (kind === 'other') return true
-    // A serving leader's commit log is ahead of its entries, so it cannot follow. The next heartbeat ends it.
+    // A serving leader cannot follow, as its log has unproposed messages. The next heartbeat makes it step down.
     if (isServing()) return false
     if (kind === 'snapshot') return true
     if (this.copy && (term > this.copy.offer.term || report?.isLeader !== true)) end({ kind: 'outdated' })
     if (this.copy) return false
-    // A full follower refuses only while the leader accepts messages: it must commit its backlog to serve consumers.
+    // With a full disk, refuse entries only while the leader accepts new messages, so that its backlog can commit.
     const isFull = follower.refusal !== undefined && report?.isAccepting === true
     const isBehind = store.log.undurableBytes > Math.min(UNDURABLE_BYTES_MAX, follower.undurableBytesMax)
     return beside.length === 0 || !(isFull || isBehind)
@@ -127,7 +127,7 @@ export class RaftInbox {
     const { drain, end, engine, log } = this.#parts
     engine.step(node, message)
     drain({ from: 0, bytes: Buffer.alloc(0) })
-    // The engine ignored the snapshot, so it still has the entries that were removed for the copy.
+    // The engine ignored the snapshot and still has entries that the copy removed from the log, so restart the node.
     if (log.snapshot !== snapshot) end({ kind: 'outdated' })
   }
 }

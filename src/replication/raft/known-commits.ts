@@ -57,11 +57,11 @@ export class KnownCommits {
     this.#commits.delete(name)
   }
 
-  /** Whether a candidate with this last entry may get a vote. */
+  /** Whether a candidate with this last entry has all known commits, and so may get a vote. */
   admits(last: LogPosition): boolean {
     const { peers, timing } = this.#parts
     if ([...this.#commits.values()].some((commit) => isBefore(last, commit))) return false
-    // a member that has just started does not know whether its last entries are committed
+    // Compare with the other voters' logs, because a member that has just started may not know the latest commits.
     const isBetter = ({ isHeard, report }: Peer): boolean =>
       isHeard &&
       report !== undefined &&

@@ -13,11 +13,11 @@ const HANDICAP_WEIGHTS = {
   stopping: 50,
   /** The member's log differs from the group's. */
   diverged: 100,
-  /** The member's group has been replaced, or another group has its name. */
+  /** The member's Raft group has been replaced, or another group holds its broker name. */
   fenced: 100,
 } as const
 
-/** A member with this handicap weight or more never leads. With less, it leads if no better member is elected. */
+/** A member whose unfitness weight reaches this never leads. Below it, it leads if no fitter member is elected. */
 export const BARRED_WEIGHT = 100
 
 /** A reason why a member should not lead. */
@@ -27,16 +27,16 @@ export interface Handicap {
   readonly text: string
 }
 
-/** Collects the reasons why this member should not lead. The only source for elections, transfers and reports. */
+/** Collects the reasons why this member should not lead. Elections, leader transfers and reports all use it. */
 export class LeaderFitness {
   readonly #sources: (() => Handicap | undefined)[] = []
 
-  /** @param source called several times per tick, so it must be cheap */
+  /** Registers a source of reasons not to lead. It is called several times per tick, so it must be cheap. */
   add(source: () => Handicap | undefined): void {
     this.#sources.push(source)
   }
 
-  /** The handicap with the highest weight; undefined if the member is fit to lead. */
+  /** The most serious reason why this member should not lead; undefined if there is none. */
   get handicap(): Handicap | undefined {
     let worst: Handicap | undefined
     for (const source of this.#sources) {
@@ -54,13 +54,13 @@ export class LeaderFitness {
     })
   }
 
-  /** The weight of the worst handicap; 0 if the member is fit to lead. */
+  /** How unfit this member is to lead: the weight of the most serious reason, or 0 if there is none. */
   get weight(): number {
     return weightOf(this.handicap)
   }
 }
 
-/** Whether a member with this handicap weight delays its campaign, even if it knows no better candidate. */
+/** Whether a member this unfit to lead delays its election campaign, even if it knows no better candidate. */
 export function isUnhealthy(weight: number): boolean {
   return weight > HANDICAP_WEIGHTS.loading
 }

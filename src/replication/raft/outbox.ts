@@ -15,7 +15,7 @@ const FETCH_BYTES = 512 * 1024
 /** Appends are queued while a member has this many unsent bytes. That saves memory and keeps heartbeats timely. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 
-/** Maximum queued appends per member; more are dropped. Only the engine's retries can exceed this. */
+/** Maximum queued appends per member; more are dropped. Only the Raft engine's retries can reach this limit. */
 const WAITING_MAX = 64
 
 interface RaftOutboxParts {
@@ -84,7 +84,7 @@ export class RaftOutbox {
     const part = bytes.length > 0 ? await store.excerpts.readForCopy(bytes, from, copy) : undefined
     if (part?.gapEnd !== undefined && from === asked)
       peer.send(FrameKind.GAP, [encodeOffsets(asked, part.gapEnd)])
-    // If the log begins with lost records, send one byte of them, so that the member's empty log can begin there.
+    // If the log begins with a gap of lost records, send one byte of it, so that the member's log starts there too.
     else
       peer.send(FrameKind.LOG, [
         encodeOffsets(asked, from),
@@ -126,14 +126,14 @@ export class RaftOutbox {
     return encodeEnvelope(message, first.logFrom, follower.read(first.logFrom, last.logEnd))
   }
 
-  /** Whether the entries' messages can be read. Verifies only those that must come from files. */
+  /** Whether the messages of these entries can be read. Checks only those that are no longer in memory. */
   #areReadable(first: RaftEntry, last: RaftEntry): boolean {
     const { log, store, unreadable } = this.#parts
     for (let index = first.index; index <= last.index; index++) {
       const entry = log.entryAt(index) as RaftEntry
       if (entry.logEnd === entry.logFrom) continue
       const isExpired = entry.logFrom < store.log.minOffset
-      // Check expiry first: memory can still have a deleted file's records, but not its padding.
+      // Check expiry first: the cache can still hold a deleted log file's records, but not its end padding.
       if (!isExpired && store.log.tail.find(entry.logFrom)) return true
       if (isExpired || !log.hasRange(entry)) {
         unreadable(entry, !isExpired)

@@ -8,7 +8,7 @@ import { ticksOf } from './timing.ts'
 
 const RETRY_TICKS = ticksOf(1000)
 
-/** A new leader waits at most this long for queue end offsets, unless its store is known to have lost queues. */
+/** How long a new leader waits for the end offsets of expired queues, unless its store is known to have lost queues. */
 const WAIT_TICKS = ticksOf(3000)
 
 interface Parts {
@@ -28,7 +28,7 @@ export class QueueEndsCheck {
   readonly #hasLostQueues: boolean
   readonly #isNeeded: boolean
   /** For each peer, the tick at which it may be asked again. */
-  readonly #nextTicks = new WeakMap<Peer, number>()
+  readonly #retryTickByPeer = new WeakMap<Peer, number>()
   #ticks = 0
 
   /** @param known all other members */
@@ -56,14 +56,14 @@ export class QueueEndsCheck {
     if (peers.length > 0) this.#ticks++
     for (const peer of peers) {
       peer.hasSentQueueEnds ||= !this.#isNeeded
-      if (!peer.hasSentQueueEnds && this.#ticks >= (this.#nextTicks.get(peer) ?? 0))
+      if (!peer.hasSentQueueEnds && this.#ticks >= (this.#retryTickByPeer.get(peer) ?? 0))
         void this.#requestEnds(peer)
     }
   }
 
   async #requestEnds(peer: Peer): Promise<void> {
     const { calls, logger, store } = this.#parts
-    this.#nextTicks.set(peer, Number.POSITIVE_INFINITY)
+    this.#retryTickByPeer.set(peer, Number.POSITIVE_INFINITY)
     try {
       if (await callForExpiredEnds(calls, peer.name, store)) peer.hasSentQueueEnds = true
     } catch (error) {
@@ -72,6 +72,6 @@ export class QueueEndsCheck {
         'could not get the ends of queues; retrying',
       )
     }
-    this.#nextTicks.set(peer, this.#ticks + RETRY_TICKS)
+    this.#retryTickByPeer.set(peer, this.#ticks + RETRY_TICKS)
   }
 }

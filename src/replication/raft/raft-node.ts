@@ -80,7 +80,7 @@ export class RaftNode {
   readonly #inbox: RaftInbox
   /** Undefined until this member serves as leader. */
   #proposals: Proposals | undefined
-  #leader = 0
+  #leaderNodeId = 0
   #leaderName: string | undefined
   /** The number of the engine's last `Ready`, and of the last one reported as persisted. */
   #lastReadyNumber = 0
@@ -88,11 +88,11 @@ export class RaftNode {
   /** Raft messages that must not be sent until their `Ready` is persisted. */
   readonly #messagesAwaitingPersist: { readonly number: number; readonly message: EngineMessage }[] = []
   #lastReady: Ready | undefined
-  /** Whether this leader must repair its log before it serves. */
+  /** Whether this leader must repair its log before it serves clients. */
   #awaitsRepair = false
   #isScheduled = false
   #hasEnded = false
-  /** False after an error, and when the journal is closed. */
+  /** Whether the Raft log may be written. False after an error, and once the journal is closed. */
   #isWritable = true
 
   /**
@@ -212,7 +212,7 @@ export class RaftNode {
 
   tick(): void {
     this.#run(() => {
-      const ticks = this.#elections.tick(this.#leader !== 0)
+      const ticks = this.#elections.tick(this.#leaderNodeId !== 0)
       for (let done = 0; done < ticks; done++) this.#engine.tick()
       this.#processReadies()
       this.#inbox.copy?.tick()
@@ -222,7 +222,7 @@ export class RaftNode {
       this.#snapshots.tick()
       this.#log.tick()
       this.#divergenceCheck.tick()
-      // Try again to serve, because the leader may have been waiting for queue end offsets.
+      // Try again to serve clients, because the leader may have been waiting for the end offsets of expired queues.
       if (this.leadership && !this.#proposals) this.#updateRole(this.#lastReady as Ready, false)
       this.#persistence.tick()
       if (this.#proposals || this.#snapshots.isDue) this.#schedule()
@@ -240,7 +240,7 @@ export class RaftNode {
     })
   }
 
-  /** Adopts a peer's reported features. Reports precede the entries that need them, so the format rises in time. */
+  /** Adopts the format features that a peer reports. Its report arrives before the entries that need them. */
   #adoptFeatures({ release, report }: Peer): void {
     if (!release || !report) return
     const { features } = this.#parts.store
@@ -291,7 +291,7 @@ export class RaftNode {
     await waitUntil(host.clock, () => isCommitted || this.#hasEnded, COMMIT_MS_MAX)
     if (!isCommitted || this.#hasEnded) return false
     this.syncApplied()
-    // Store the applied index, so that a restart cannot return to older tables that retain less.
+    // Store the applied index, so that a restart cannot return to older tables with shorter retention.
     this.#run(() => this.#log.syncAppliedIndex())
     return !this.#hasEnded
   }
@@ -315,7 +315,7 @@ export class RaftNode {
     if (this.#proposals) this.#schedule()
   }
 
-  /** Calls back once confirmed messages are synced. One disk suffices: after a power loss, only the best log wins. */
+  /** Calls back once confirmed messages are synced locally. That suffices: the most complete log wins an election. */
   whenKept(callback: () => void): void {
     this.#persistence.whenKept(callback)
   }
@@ -426,8 +426,8 @@ export class RaftNode {
   }
 
   /**
-   * Sends a message once its `Ready` is persisted. Heartbeat and vote responses do not wait for a slow disk, because
-   * they depend only on the term and vote, which are already durable.
+   * Sends a Raft message once the preceding entries are persisted. Heartbeat and vote responses do not wait for a slow
+   * disk, because they depend only on the term and vote, which are already durable.
    */
   #sendPersisted(message: EngineMessage, isPromise: boolean): void {
     const isRequest = message.kind === 'vote'
@@ -467,8 +467,8 @@ export class RaftNode {
       this.end({ kind: 'outdated' })
       return
     }
-    const isChanged = isNewTerm || leader !== this.#leader
-    this.#leader = leader
+    const isChanged = isNewTerm || leader !== this.#leaderNodeId
+    this.#leaderNodeId = leader
     if (isChanged) {
       const parts = {
         engine: this.#engine,
@@ -561,7 +561,7 @@ export class RaftNode {
     if (!this.#hasEnded) this.#persistence.flush(this.#lastReadyNumber)
   }
 
-  /** If an entry's messages are unreadable, members get a snapshot instead. Only committed entries can be repaired. */
+  /** Sends followers a snapshot in place of unreadable messages. Throws for uncommitted damage if another can lead. */
   #onUnreadableEntry({ index, logFrom }: RaftEntry, isDamaged: boolean): void {
     if (isDamaged && index > this.#log.applied && (this.leadership?.successors.length ?? 0) > 0)
       throw new MqError('storeUnreadable', `a message after log offset ${logFrom} is damaged`)

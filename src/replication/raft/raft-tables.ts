@@ -31,7 +31,7 @@ export function* restoreTables(
     for (const change of changesOf(entry)) changes.push(change)
     yield
   }
-  // Skip older versions of a table, because users and settings take effect at once.
+  // Apply only each table's newest version, because older users and settings would take effect at once.
   const newest = new Map<string, TableChange>()
   for (const change of changes) newest.set(change[0], change)
   for (const change of changes) {

@@ -19,10 +19,10 @@ import { ticksOf } from './timing.ts'
 /** A request without a response is repeated after this time. */
 const ASK_AGAIN_TICKS = ticksOf(1000)
 
-/** Retry time for the list of expired queues, for which the leader must open all queues. */
+/** The retry delay for requesting the expired queues. It is long, because the leader must open all queues. */
 const LIST_AGAIN_TICKS = ticksOf(10_000)
 
-/** No more is requested while this much is not synced. */
+/** No more log is requested from the leader while this many copied bytes are unsynced. */
 const UNDURABLE_BYTES_MAX = 48 * 1024 * 1024
 
 /** A snapshot from the leader, and the Raft message that makes the engine install it. */
@@ -62,13 +62,13 @@ export class SnapshotCopy {
   readonly #parts: SnapshotCopyParts
   readonly #copier: LogCopier
   readonly #slices: CopySlices
-  readonly #writing: StepRunner
-  /** The part of a response that waits for a later turn. */
-  #rest: Buffer | undefined
+  readonly #writeRunner: StepRunner
+  /** The part of the leader's response that is not copied yet, and waits for a later turn. */
+  #uncopiedBytes: Buffer | undefined
   /** Ticks until the next request. */
   #pauseTicks = 0
   /** Set while the snapshot's tables are being loaded. */
-  #loading: StepRunner | undefined
+  #tableLoader: StepRunner | undefined
   #isSyncing = false
   #hasExpiredQueueEnds = false
   #leaderEnd: number | undefined
@@ -77,7 +77,7 @@ export class SnapshotCopy {
     this.#parts = parts
     this.#copier = parts.store.copyLog()
     this.#slices = new CopySlices(parts.clock)
-    this.#writing = new StepRunner(parts.clock)
+    this.#writeRunner = new StepRunner(parts.clock)
     this.offer = offer
   }
 
@@ -85,28 +85,28 @@ export class SnapshotCopy {
   begin(offer: SnapshotOffer): void {
     const { clock, failed, run, tables } = this.#parts
     const loading = new StepRunner(clock)
-    this.#loading?.stop()
-    this.#loading = loading
-    this.#rest = undefined
+    this.#tableLoader?.stop()
+    this.#tableLoader = loading
+    this.#uncopiedBytes = undefined
     this.offer = offer
     const loaded = (): void => {
-      if (this.#loading !== loading) return
-      this.#loading = undefined
+      if (this.#tableLoader !== loading) return
+      this.#tableLoader = undefined
       run(() => this.#requestNext())
     }
     loading.run(loadSnapshotTables(tables, offer.snapshot)).then(loaded, (error) => {
-      if (this.#loading === loading) failed(error)
+      if (this.#tableLoader === loading) failed(error)
     })
   }
 
   /** Called when the Raft node ends. No table is changed afterwards. */
   stop(): void {
-    this.#loading?.stop()
-    this.#writing.stop()
+    this.#tableLoader?.stop()
+    this.#writeRunner.stop()
   }
 
   tick(): void {
-    if (!this.#loading && !this.#rest && --this.#pauseTicks <= 0) this.#requestNext()
+    if (!this.#tableLoader && !this.#uncopiedBytes && --this.#pauseTicks <= 0) this.#requestNext()
   }
 
   /** Requests the next part, or completes the copy. */
@@ -126,7 +126,7 @@ export class SnapshotCopy {
     }
   }
 
-  /** Whether the copy rate limit is exceeded. The leader's new messages raise it, so that the copy always finishes. */
+  /** Whether the copy exceeds its rate limit. The leader's new messages are exempt, so that the copy always ends. */
   #isTooFast(): boolean {
     const { copyLimit } = this.#parts
     const end = this.offer.peer.report?.logEnd
@@ -135,12 +135,12 @@ export class SnapshotCopy {
     return copyLimit.isExceeded()
   }
 
-  /** Whether a full, lagging member, which may be unable to free space, would get a smaller store by starting over. */
+  /** Whether a lagging member with a full disk would get a smaller store by discarding it and copying the leader's. */
   get #gainsByStartingOver(): boolean {
     const { store } = this.#parts
     const { logStart = 0, storeBytes = Number.POSITIVE_INFINITY } = this.offer.peer.report ?? {}
     if (!usesSegments(store) || logStart <= this.#copier.nextOffset) return false
-    // With an empty log, continue: the replaced files are deleted only once the new copy has begun.
+    // Also true for an empty log, because the replaced store's files are deleted only once the new copy has begun.
     return store.log.files.isEmpty || storeBytes < storeBytesOf(store)
   }
 
@@ -151,7 +151,8 @@ export class SnapshotCopy {
   handleLog(response: Buffer): void {
     const { store, tooFarBehind } = this.#parts
     const [asked, from, bytes] = decodeOffsets(response)
-    if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#loading || this.#rest) return
+    if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#tableLoader || this.#uncopiedBytes)
+      return
     if (from > asked && !store.log.files.isEmpty) {
       // Keep this store while the leader lacks data, because it may have the only copy.
       if (!usesSegments(store) || !this.offer.peer.report?.lacksData) tooFarBehind()
@@ -167,13 +168,14 @@ export class SnapshotCopy {
   /** Handles the leader's response that the next records are lost. */
   handleGap(response: Buffer): void {
     const [asked, end] = decodeOffsets(response)
-    if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#loading || this.#rest) return
+    if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#tableLoader || this.#uncopiedBytes)
+      return
     if (this.#parts.store.refusal === undefined) this.#copier.skipTo(end)
     this.#requestNext()
   }
 
   #copy(bytes: Buffer): void {
-    this.#rest = undefined
+    this.#uncopiedBytes = undefined
     try {
       for (let at = 0; at < bytes.length; ) {
         this.#copier.append(bytes.subarray(at, at + COPY_STEP_BYTES))
@@ -194,9 +196,9 @@ export class SnapshotCopy {
   }
 
   #copyLater(rest: Buffer): void {
-    this.#rest = rest
+    this.#uncopiedBytes = rest
     void this.#slices.pause().then(() => {
-      if (this.#rest === rest) this.#parts.run(() => this.#copy(rest))
+      if (this.#uncopiedBytes === rest) this.#parts.run(() => this.#copy(rest))
     })
   }
 
@@ -228,7 +230,7 @@ export class SnapshotCopy {
       this.#isSyncing = false
       if (offer === this.offer) complete(offer)
     }
-    Promise.all([log.prepareSynced(this.#writing, offer.snapshot), syncForSnapshot(store, store.log.end)])
+    Promise.all([log.prepareSynced(this.#writeRunner, offer.snapshot), syncForSnapshot(store, store.log.end)])
       .then(synced)
       .catch(failed)
   }

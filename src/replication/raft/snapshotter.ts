@@ -12,12 +12,12 @@ import { ticksOf } from './timing.ts'
 
 /** Entry count and size that trigger a snapshot. Memory holds twice as much, and a start replays the entries. */
 const ENTRIES_MAX = 20_000
-const BYTES_MAX = 8 * 1024 * 1024
+const ENTRY_BYTES_MAX = 8 * 1024 * 1024
 
-/** Larger tables allow more entries, so that the cost of snapshots per entry stays the same. */
+/** One entry between snapshots is allowed per this many table bytes, so that large tables are saved less often. */
 const TABLE_BYTES_PER_ENTRY = 256
 
-const TICKS_MAX = ticksOf(60_000)
+const SNAPSHOT_INTERVAL_TICKS = ticksOf(60_000)
 
 interface SnapshotterParts {
   readonly clock: Clock
@@ -45,8 +45,8 @@ export async function syncForSnapshot(store: MessageStore, logEnd: number): Prom
 export class Snapshotter {
   readonly #parts: SnapshotterParts
   readonly #runner: StepRunner
-  #bytes = 0
-  #ticks = 0
+  #bytesSinceSnapshot = 0
+  #ticksSinceSnapshot = 0
   #isRequested = false
   #isTaking = false
 
@@ -65,16 +65,21 @@ export class Snapshotter {
     const { files } = store.log
     const isInNewFile = files.startOf(store.confirmedEnd) > snapshot.logEnd
     const entriesMax = Math.max(ENTRIES_MAX, snapshot.tables.length / TABLE_BYTES_PER_ENTRY)
-    const isLong = applied - snapshot.index > entriesMax || this.#bytes > BYTES_MAX + snapshot.tables.length
-    return applied > snapshot.index && (isLong || isInNewFile || this.#ticks > TICKS_MAX)
+    const isLong =
+      applied - snapshot.index > entriesMax ||
+      this.#bytesSinceSnapshot > ENTRY_BYTES_MAX + snapshot.tables.length
+    return (
+      applied > snapshot.index &&
+      (isLong || isInNewFile || this.#ticksSinceSnapshot > SNAPSHOT_INTERVAL_TICKS)
+    )
   }
 
   tick(): void {
-    this.#ticks++
+    this.#ticksSinceSnapshot++
   }
 
   applied({ change, data }: RaftEntry): void {
-    this.#bytes += data.length
+    this.#bytesSinceSnapshot += data.length
     // A new member needs a snapshot whose roster includes it.
     if (change) this.requestSnapshot()
   }
@@ -103,8 +108,8 @@ export class Snapshotter {
       const { index, logEnd, term } = log.endAt(log.applied) as EntryEnd
       const head = { index, term, logEnd, roster: roster() }
       this.#isRequested = false
-      this.#bytes = 0
-      this.#ticks = 0
+      this.#bytesSinceSnapshot = 0
+      this.#ticksSinceSnapshot = 0
       Promise.all([this.#prepare(head, contents), syncForSnapshot(store, logEnd)]).then(
         ([snapshot]) => run(() => this.#save(snapshot)),
         failed,

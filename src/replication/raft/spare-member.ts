@@ -2,7 +2,7 @@ import { majorityOf } from '../../protocol/model/majority.ts'
 import type { MemberReport } from './links/member-report.ts'
 import { votersOf } from './log/roster.ts'
 
-/** The peer fields that `isQuorumWithoutSelf` reads. */
+/** The part of a Raft peer's state that shows whether it counts towards a quorum. */
 export interface PeerStatus {
   readonly isHeard: boolean
   readonly report:
@@ -10,7 +10,7 @@ export interface PeerStatus {
     | undefined
 }
 
-/** Whether the group has a leader and a majority of complete voters without this member, so its copy may be slow. */
+/** Whether the other members form a healthy quorum with a leader, so that this member's copy may be rate-limited. */
 export function isQuorumWithoutSelf(others: Iterable<PeerStatus>): boolean {
   const reports = [...others].flatMap(({ isHeard, report }) => (isHeard && report ? report : []))
   const roster = reports.find(({ isServing }) => isServing)?.roster

@@ -5,11 +5,11 @@ import type { RaftLog } from './log/raft-log.ts'
 import { learnersOf, type Roster, votersOf } from './log/roster.ts'
 import { HEARTBEAT_TICKS, type Timing } from './timing.ts'
 
-/** The number and size of appends limit the data in flight to one member. */
+/** Maximum unanswered appends per member. With their maximum size, this limits the data in flight. */
 const IN_FLIGHT_MAX = 32
 const MESSAGE_BYTES_MAX = 512 * 1024
 
-/** @param roster the members after the last applied entry */
+/** Creates the Raft engine from the stored log. @param roster the members after the last applied entry */
 export function startEngine(host: Host, log: RaftLog, roster: Roster, timing: Timing): Engine {
   const { applied, snapshot, state } = log
   const entries = log.entriesAfter(snapshot.index)

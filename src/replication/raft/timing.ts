@@ -11,8 +11,8 @@ export const HEARTBEAT_TICKS = ticksOf(100)
 const ELECTION_MS = { min: 800, max: 1300 } as const
 
 /**
- * Scales a member's timeouts with `raftElectionTimeoutMs`. Callers pass the value for the default setting. Heartbeat
- * and report intervals are not scaled, so members with different settings work together.
+ * Scales a member's timeouts in proportion to the setting `raftElectionTimeoutMs`. Callers pass the unscaled value.
+ * Heartbeat and report intervals are not scaled, so members with different settings work together.
  */
 export class Timing {
   readonly #factor: number

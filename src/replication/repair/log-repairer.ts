@@ -16,11 +16,11 @@ export class LogRepairer {
   readonly #unavailableRanges = new Map<string, RangeSet>()
   /** The ranges that were still missing locally at the last check. */
   readonly #stillMissing = new RangeSet()
-  /** The replicas of the last repair round. `#skippedPeers` are not asked again for the current range. */
+  /** The replicas that were connected in the last repair round. `#skippedPeers` are not asked again for this range. */
   #peers: readonly string[] = []
   readonly #skippedPeers = new Set<string>()
   #askAgainMs = 0
-  #loggedBytes = 0
+  #loggedRepairBytes = 0
   /** The highest log offset before which another replica has moved its live records into segments. */
   #sortedEnd = 0
   #timer: Timer | undefined
@@ -73,12 +73,12 @@ export class LogRepairer {
         { bytes: store.repairWriter.lostBytes },
         'no replica has a damaged part of the log: consumers skip its messages',
       )
-    if (!damage.isWaiting && damage.repairedBytes > this.#loggedBytes) {
+    if (!damage.isWaiting && damage.repairedBytes > this.#loggedRepairBytes) {
       host.log.warn(
-        { bytes: damage.repairedBytes - this.#loggedBytes },
+        { bytes: damage.repairedBytes - this.#loggedRepairBytes },
         'repaired the log from other replicas; check the disk',
       )
-      this.#loggedBytes = damage.repairedBytes
+      this.#loggedRepairBytes = damage.repairedBytes
     }
     this.#isBusy = false
     this.#scheduleRound(damage.repairedBytes > repairedBytes && obstacle === undefined ? 0 : ROUND_MS)

@@ -12,16 +12,16 @@ export const RANGE_CALL = 'range'
 const RANGE_BYTES_MAX = 1024 * 1024
 
 export interface RangeRequest extends Range {
-  /** False if the caller has already marked the range as lost. */
+  /** Whether the caller still waits for this log range. False if it has already marked the range as lost. */
   readonly isWaiting: boolean
 }
 
 export interface RangeResponse {
   readonly excerpt: LogExcerpt
-  /** False if the replica may have more of the range later. */
+  /** Whether the replica has sent all that it will ever have of the log range. */
   readonly isFinal: boolean
   readonly logStart: number
-  /** Set if the replica uses segments, which have the live records of its log before this offset. */
+  /** The log offset before which the replica has moved its live records into segments. Unset without segments. */
   readonly sortedEnd?: number | undefined
 }
 

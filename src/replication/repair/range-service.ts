@@ -11,13 +11,13 @@ import {
   type RangeResponse,
 } from './range-call.ts'
 
-/** A replica counts as repairing for this long after a request. It asks several times per second. */
+/** A replica counts as repairing its log for this long after each request. It sends several per second. */
 const REPAIRING_MS = 1000
 
 interface RangeServiceParts {
   readonly store: MessageStore
   readonly calls: ReplicaCalls
-  /** Set at a master. All that it has stored is final, and slaves get each other's data only through its repair. */
+  /** Whether this is a master: all its stored bytes are final, and slaves get each other's data only through it. */
   readonly isMaster?: boolean
   readonly isDiverged?: () => boolean
 }
@@ -25,20 +25,20 @@ interface RangeServiceParts {
 /** Gives other replicas the intact and committed bytes of the ranges that they ask for. */
 export class RangeService {
   readonly #parts: RangeServiceParts
-  readonly #askedMs = new Map<string, number>()
+  readonly #lastRequestMs = new Map<string, number>()
 
   constructor(parts: RangeServiceParts) {
     this.#parts = parts
     parts.calls.serve(RANGE_CALL, async (content, peer) => {
       const request = decodeRangeRequest(content)
-      if (request.isWaiting) this.#askedMs.set(peer, parts.store.clock.monoMs())
+      if (request.isWaiting) this.#lastRequestMs.set(peer, parts.store.clock.monoMs())
       return encodeRangeResponse(await this.#read(request))
     })
   }
 
-  /** Whether a replica is repairing its log. */
-  isUnsupportedRequest(peer: string): boolean {
-    const askedMs = this.#askedMs.get(peer)
+  /** Whether a replica is repairing its log, judging by its recent requests. */
+  isRepairing(peer: string): boolean {
+    const askedMs = this.#lastRequestMs.get(peer)
     return askedMs !== undefined && this.#parts.store.clock.monoMs() - askedMs < REPAIRING_MS
   }
 

@@ -10,12 +10,12 @@ import type { SourceReplica } from './source-replicas.ts'
 
 const CATCH_UP_MS = 5000
 
-/** Queues that are opened per turn. */
+/** The number of queues that are opened per turn. */
 const SLICE_QUEUES = 32
 
 /**
- * Copies the missing live records before a log offset from a replica into local segments. A second call continues the
- * first, even with another source.
+ * Copies the missing live records before a log offset from a replica into local segments. A later call resumes the
+ * copy, even from another replica.
  * @returns whether nothing is missing
  */
 export async function backfill(parts: CopyParts, before: number): Promise<boolean> {
@@ -39,7 +39,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     if (!store.isOpen) return false
     await advanceQueueEnds(parts, list.queues, before)
     if (holes.length > 0) {
-      // The source may have deleted the topics of the missing ranges during the copy, so catch up first.
+      // Catch up with the source's log first, because it may have deleted the missing ranges' topics during the copy.
       if (!(await listAfterCatchUp(parts, source, after))) return false
       isComplete &&= holes.every(({ topic }) => isDeleted(parts, topic, before))
     }
@@ -57,7 +57,7 @@ async function rangesToCopy({ store }: CopyParts, { queues }: QueueList): Promis
     .filter(({ end, from }) => from < end)
 }
 
-/** Stores the source's `expiredEnd` first, or the records of an unfinished copy would count as expired. */
+/** Stores the source replica's expiry offset first, or the records of an unfinished copy would count as expired. */
 async function adoptExpiredEnd({ store }: CopyParts, source: SourceReplica): Promise<void> {
   const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)
   if (store.damage.sorted.isIncomplete && expiredEnd !== store.segments.expiredEnd)
@@ -129,7 +129,7 @@ function missingRangesOf(
       (offset) => (queue.logEntry(offset)?.physicalOffset ?? before) >= before,
     )
     if (later < queue.maxOffset) end = Math.min(end, later)
-    // Copy from an earlier offset, because a full disk may have forced the source to delete records that are live here.
+    // Start earlier, because a full disk may have made the source replica delete records that are still live here.
     if (source.expiredEnd > expiredEnd && from < end) from = Math.min(from, queue.logStart)
   }
   return runs.outside({ from, end })

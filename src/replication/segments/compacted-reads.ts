@@ -54,7 +54,7 @@ export class CompactedReads {
 
   async #load(reader: Reader, range: QueueRange): Promise<void> {
     const last = this.#pages.get(reader)
-    // Reload a page with open transactions: it is not consumed while another replica has their outcome.
+    // Keep the loaded page, unless it has open transactions, which stay unread if another replica has their outcome.
     if (last && last.next > range.from && last.kind !== 'undecided') return
     const page = await reader(range)
     if (last && page.version !== last.version)

@@ -15,7 +15,7 @@ export function serveFreeSpace(calls: Pick<ReplicaCalls, 'serve'>, store: Messag
 }
 
 /**
- * Returns the bytes that each connected replica can write below its diskSpaceWarningLevelRatio.
+ * Returns each connected replica's free disk bytes up to its limit diskSpaceWarningLevelRatio.
  * @throws MqError refused, connectionLost, timeout
  */
 export async function freeSpaceOfPeers(

@@ -40,9 +40,9 @@ export class RangeCopy {
   readonly #missingRanges: QueueRange[] = []
   #writer: SegmentWriter
   #uncommittedBytes = 0
-  /** The queue range of the run that is being written. */
+  /** The queue range that is being written to the segment as one run. */
   #run: QueueRange | undefined
-  /** Whether the current queue has had a part with open transactions (an undecided part). */
+  /** Whether any copied part of the current queue had open transactions. */
   #isUndecided = false
   /** Start offset of the log file that the current run's records came from. */
   #fileStart: number | undefined
@@ -90,7 +90,7 @@ export class RangeCopy {
     }
     const holes = new RangeSet()
     const ranges = new RangeSet(isWhole ? [whole] : wanted)
-    // Recopy all undecided runs: they need each other's transaction markers, which the source may have dropped.
+    // Recopy all runs with open transactions, as they need each other's markers, which the source may have dropped.
     const [undecided] = store.segments.undecidedOf(queue)
     if (undecided && undecided.from < last.end) ranges.add({ from: undecided.from, end: whole.end })
     this.#isUndecided = false
@@ -145,7 +145,7 @@ export class RangeCopy {
       throw new MqError('busy', `the compacted topic ${range.topic} must be copied as a whole`)
   }
 
-  /** @throws MqError busy if decided records would follow undecided ones, which would lose their transaction markers */
+  /** Tracks open transactions. @throws MqError busy if settled records would follow them, which would lose markers */
   #trackUndecided(range: QueueRange, isPartUndecided: boolean): void {
     if (isPartUndecided === this.#isUndecided) return
     const runs = this.#parts.store.segments.runsOf(range)
@@ -168,7 +168,7 @@ export class RangeCopy {
     const { own, sources } = this.#parts
     const pages = await sources.read(range)
     const endOfPages = (): number => lowestOf([range.end, ...pages.map(({ next }) => next)])
-    // Fall back to the local log, because the new run would hide the records there.
+    // Read from the local log if no replica has the records, because the new segment run would hide them.
     if (!hasRecords(pages.at(-1)?.kind) && this.#isInLog(range))
       pages.push(await own.read({ ...range, end: endOfPages() }))
     const last = pages.at(-1)
@@ -194,7 +194,7 @@ export class RangeCopy {
       if (record.physicalOffset >= logEnd)
         throw new MqError('busy', `another replica has newer messages at these offsets of ${range.topic}`)
       const fileStart = store.log.files.startOf(record.physicalOffset)
-      // A run expires as a whole, so start a new run for each log file.
+      // Start a new segment run for each source log file, because a run can only expire as a whole.
       if (fileStart !== (this.#fileStart ?? fileStart)) {
         this.#writer.endRun(range, record.queueOffset)
         this.#writer.beginRun(range, record.queueOffset, note)

@@ -9,7 +9,7 @@ import type { ReplicaCalls } from '../calls/replica-calls.ts'
 /** Maximum record bytes per response. A page with a large record takes several calls. */
 const PIECE_BYTES = 2 * 1024 * 1024
 
-/** Serves the calls of `remoteRecords`. All use JSON; for a page, record bytes follow the JSON line. */
+/** Registers the handlers with which replicas read this store's records. Responses are JSON, then any record bytes. */
 export function serveRecords(
   calls: Pick<ReplicaCalls, 'serve'>,
   sourceFor: (peer: string) => RecordSource,

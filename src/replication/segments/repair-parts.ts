@@ -3,7 +3,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 import type { CopyLimit } from '../copy-limit.ts'
 
-/** Time after which the replicas are asked again for what they did not have. */
+/** The delay before replicas are asked again for data that they did not have. */
 export const ASK_AGAIN_MS = 3_600_000
 
 /** The dependencies of log repair and segment repair. */
@@ -21,7 +21,7 @@ export interface RepairParts {
   readonly waitsForAbsent: () => boolean
 }
 
-/** The text that follows `LogDamage.problem` while a repair waits for absent replicas. */
+/** The text that is appended to the log damage report while a repair waits for absent replicas. */
 export function awaitedReplicasText(replicas: string): string {
   return (
     `it waits for a copy from ${replicas}. Start all replicas, with TernMQ 0.12.0 or later. ` +

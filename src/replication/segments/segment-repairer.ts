@@ -19,19 +19,19 @@ const ROUND_MS = 500
 /** Retry delay after a full disk. Each attempt fills the disk again, which can make other writes fail. */
 const FULL_DISK_RETRY_MS = 15_000
 
-/** After a start, running replicas connect within this time. Until then, none counts as absent. */
+/** The time after a start within which running replicas are expected to connect. Until then, none counts as absent. */
 const CONNECT_MS_MAX = 10_000
 
-/** A replica counts as repairing for this long after a request. It asks at least this often. */
+/** A replica counts as repairing its segments for this long after each request. It sends at least one in this time. */
 const REPAIRING_MS = 2000
 
 /** Fetches missing segment data from other replicas, and serves their requests for such data. */
 export class SegmentRepairer {
   readonly #parts: RepairParts
   readonly #localRecords: LocalRecords
-  readonly #failing = new Set<string>()
-  readonly #askedMs = new Map<string, number>()
-  /** End of the damaged log files whose live records another replica has moved into segments. */
+  readonly #failingReplicas = new Set<string>()
+  readonly #lastRequestMs = new Map<string, number>()
+  /** The log offset after the damaged files whose live records must be fetched from another replica's segments. */
   #backfillEnd = 0
   /** The replicas that were connected in the last repair round. */
   #peers: readonly string[] = []
@@ -50,7 +50,7 @@ export class SegmentRepairer {
     store.damage.sorted.waiting = () => store.segments.damage.waiting
     serveFreeSpace(calls, store)
     serveRecords(calls, (peer) => {
-      this.#askedMs.set(peer, host.clock.monoMs())
+      this.#lastRequestMs.set(peer, host.clock.monoMs())
       return this.#localRecords
     })
   }
@@ -72,13 +72,13 @@ export class SegmentRepairer {
     return this.#waitingSinceMs === undefined ? 0 : this.#parts.host.clock.monoMs() - this.#waitingSinceMs
   }
 
-  /** Whether a replica is copying or repairing segments. */
-  isUnsupportedRequest(peer: string): boolean {
-    const askedMs = this.#askedMs.get(peer)
+  /** Whether a replica is copying or repairing segments, judging by its recent requests. */
+  isRepairing(peer: string): boolean {
+    const askedMs = this.#lastRequestMs.get(peer)
     return askedMs !== undefined && this.#parts.host.clock.monoMs() - askedMs < REPAIRING_MS
   }
 
-  /** Fetches the live records before a log offset into segments, and then raises `LogDamage.expiredEnd` to it. */
+  /** Replaces the damaged log before `end`: fetches its live records into segments, then marks it as expired. */
   replaceLogBefore(end: number): void {
     this.#backfillEnd = Math.max(this.#backfillEnd, end)
     this.#scheduleRound(0)
@@ -144,7 +144,7 @@ export class SegmentRepairer {
     const before = Math.max(log.files.isEmpty ? log.end : log.minOffset, wantedEnd)
     const end = highestOf([before, ...segments.all.map(({ logEnd }) => logEnd)])
     const parts = await this.#copyParts(end, this.#limitedCalls())
-    // Wait, because the start offset of an empty log can still change.
+    // Wait while the log is empty and a replica is available, because the log's start offset can still change.
     if (log.files.isEmpty ? parts.sources.best : before < log.minOffset) return undefined
     const isComplete = await backfill(parts, before)
     if (this.#isStoppedOrClosed) return undefined
@@ -204,7 +204,7 @@ export class SegmentRepairer {
       { count: ranges.length, first: ranges[0] },
       'no replica has a damaged part of a segment: consumers skip its messages',
     )
-    // Drop these ranges, or the next start would find them again and wait for their repair.
+    // Remove the unrepairable ranges from the segments, or the next start would wait for their repair again.
     const drop = [...damage.sorted.needed]
     if (drop.length > 0) await segments.exclusive(() => segments.commit({ drop }))
     damage.sorted.needed = []
@@ -247,7 +247,10 @@ export class SegmentRepairer {
 
   async #copyParts(logEnd: number, calls: Calls = this.#parts.calls): Promise<CopyParts> {
     const { host, isCompacted, store } = this.#parts
-    const sources = await SourceReplicas.find({ store, calls, log: host.log, failing: this.#failing }, logEnd)
+    const sources = await SourceReplicas.find(
+      { store, calls, log: host.log, failing: this.#failingReplicas },
+      logEnd,
+    )
     return { store, sources, logEnd, isCompacted, own: this.#localRecords, beforeWrite: this.#beforeWrite }
   }
 
@@ -261,7 +264,7 @@ export class SegmentRepairer {
     host.fileRepairs.segmentBytes = (host.fileRepairs.segmentBytes ?? 0) + bytes
   }
 
-  /** Frees disk space for the initial copy. Throws MqError busy once, as a running copy blocks the freeing of space. */
+  /** Frees disk space for the initial segment copy. Throws MqError busy once to end the copy, which blocks cleanup. */
   #freeDiskSpace(): void {
     const { host, store } = this.#parts
     const { damage, settings } = store

@@ -4,7 +4,7 @@ import { lowestOf } from '../../base/lists.ts'
 /** Time for which the log is kept for an absent replica. After that, it may have to copy the whole store. */
 export const ABSENT_MS_MAX = 30 * 60_000
 
-/** Keeps log files that other replicas still have to copy from being sorted into segments early. */
+/** Delays moving log files into segments while other replicas still have to copy them. */
 export class SortLimit {
   readonly #clock: Pick<Clock, 'monoMs'>
   /** The lowest replica log end at the last time when all replicas were connected. */
@@ -16,7 +16,7 @@ export class SortLimit {
   }
 
   /**
-   * @param ends the log ends of the connected replicas
+   * Returns the offset up to which the log may be moved into segments, given the connected replicas' log `ends`.
    * @param otherCount the number of other replicas, connected or not
    */
   endFor(ends: readonly number[], otherCount: number): number {

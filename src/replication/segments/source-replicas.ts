@@ -29,18 +29,18 @@ interface SourceReplicasParts {
 
 /** The replicas that one repair attempt reads from. Tracks which of them have sent all that they have. */
 export class SourceReplicas {
-  /** Connected replicas that may have more at the next attempt. */
+  /** The connected replicas that may have more records at the next repair attempt. */
   readonly pending = new Set<string>()
   readonly #parts: SourceReplicasParts
-  readonly #asked: string[] = []
-  #usable: SourceReplica[] = []
+  readonly #askedReplicas: string[] = []
+  #usableReplicas: SourceReplica[] = []
 
-  /** @param logEnd a replica with a shorter log can lack records, or have those of a deleted topic instead */
+  /** Finds the replicas to repair from. @param logEnd those with a shorter log may lack records or have stale ones */
   static async find(parts: SourceReplicasParts, logEnd: number): Promise<SourceReplicas> {
     const sources = new SourceReplicas(parts)
     await Promise.all(parts.calls.peers().map((name) => sources.#add(name, logEnd)))
     const failures = ({ name }: SourceReplica): number => Number(parts.failing.has(name))
-    sources.#usable.sort(
+    sources.#usableReplicas.sort(
       (one, other) =>
         Number(one.lacksSorted) - Number(other.lacksSorted) ||
         failures(one) - failures(other) ||
@@ -54,18 +54,18 @@ export class SourceReplicas {
     this.#parts = parts
   }
 
-  /** The replica that has retained the most records. It is incomplete only if all replicas are. */
+  /** The best replica to repair from: the one with the most records. Complete replicas come first. */
   get best(): SourceReplica | undefined {
-    return this.#usable[0]
+    return this.#usableReplicas[0]
   }
 
   get answered(): string[] {
-    return this.#asked.filter((name) => !this.pending.has(name))
+    return this.#askedReplicas.filter((name) => !this.pending.has(name))
   }
 
   /** A read function for each replica, the best first. Each throws MqError busy if its replica fails. */
   get readers(): RecordSource['read'][] {
-    return this.#usable.map((source) => async (range) => {
+    return this.#usableReplicas.map((source) => async (range) => {
       const page = await this.#readFrom(source, range)
       if (!page) throw new MqError('busy', `${source.name} did not send the records of ${range.topic}`)
       return page
@@ -75,7 +75,7 @@ export class SourceReplicas {
   /** Asks one replica after the other, until one has records. */
   async read(range: QueueRange): Promise<RecordPage[]> {
     const pages: RecordPage[] = []
-    for (const source of this.#usable) {
+    for (const source of this.#usableReplicas) {
       const page = await this.#readFrom(source, range)
       if (page) pages.push(page)
       if (hasRecords(page?.kind)) break
@@ -102,7 +102,7 @@ export class SourceReplicas {
     )
     this.#parts.failing.add(name)
     this.pending.add(name)
-    this.#usable = this.#usable.filter((source) => source.name !== name)
+    this.#usableReplicas = this.#usableReplicas.filter((source) => source.name !== name)
   }
 
   async #add(name: string, logEnd: number): Promise<void> {
@@ -111,15 +111,15 @@ export class SourceReplicas {
     try {
       const state = await records.state()
       const { carriedFrom, confirmedEnd, isMaster, lacksSorted } = state
-      // Only carried records before the local log are missing. Later ones arrive with the log.
+      // Only carried records from before the local log's start can be missing. Later ones arrive with the log.
       const lacksCarried = carriedFrom !== undefined && carriedFrom < store.log.minOffset
       // A replica that is too far behind to catch up with this log counts as absent.
       if (confirmedEnd > 0 && confirmedEnd < Math.min(logEnd, store.log.minOffset)) return
-      this.#asked.push(name)
+      this.#askedReplicas.push(name)
       if (confirmedEnd === 0) {
         if (isMaster) this.pending.add(name)
       } else if (confirmedEnd < logEnd || (lacksSorted && isMaster)) this.pending.add(name)
-      else this.#usable.push({ ...state, name, records, lacksSorted: lacksSorted || lacksCarried })
+      else this.#usableReplicas.push({ ...state, name, records, lacksSorted: lacksSorted || lacksCarried })
     } catch (error) {
       this.failed(name, error)
     }

@@ -105,7 +105,7 @@ export class HaSlave implements ReplicationPolicy {
   /** A master that is being replaced, and the time until which this slave avoids it. */
   #avoidedMaster: { readonly address: string; readonly untilMs: number } | undefined
   /** The number of consecutive lookups that found no master. */
-  #missedCount = 0
+  #failedLookupCount = 0
   /** Whether this process has saved the end offsets of a master's expired queues. */
   #hasExpiredQueueEnds = false
   #comparison: MasterComparison | undefined
@@ -158,12 +158,12 @@ export class HaSlave implements ReplicationPolicy {
     return undefined
   }
 
-  /** Monotonic time of the last bytes from the master; 0 before the first. */
+  /** Monotonic time at which this slave last received bytes from the master; 0 if it never has. */
   get receivedMs(): number {
     return this.#link?.receivedMs ?? 0
   }
 
-  /** Monotonic time of the last report on this connection; 0 before the first. */
+  /** Monotonic time at which this slave last reported its log end on this connection; 0 if it has not yet. */
   get reportedMs(): number {
     return this.#link?.reportedMs ?? 0
   }
@@ -182,7 +182,7 @@ export class HaSlave implements ReplicationPolicy {
     return this.#parts.forcibleEnd?.() ?? Number.POSITIVE_INFINITY
   }
 
-  /** Keeps the log that the master still has unsorted, because other slaves need it if this one is promoted. */
+  /** Lets this slave move into segments only what its master has, as other slaves need the rest after a promotion. */
   sortableEnd(isUrgent: boolean): number {
     return isUrgent ? Number.POSITIVE_INFINITY : this.masterBounds.logStart
   }
@@ -218,7 +218,7 @@ export class HaSlave implements ReplicationPolicy {
         this.#scheduleConnect(RETRY_MS)
         return
       }
-      this.#missedCount = 0
+      this.#failedLookupCount = 0
       this.master = master
       this.#divergedFrom = undefined
       const isTernmq = master.address === undefined || (await requests.isTernmq(master.address))
@@ -251,7 +251,7 @@ export class HaSlave implements ReplicationPolicy {
 
   /** Warns of a missing master only after several lookups, because a master may start a little later. */
   #warnIfNoMaster(): void {
-    if (this.problem !== NO_MASTER_YET || ++this.#missedCount !== LOOKUPS_BEFORE_WARNING) return
+    if (this.problem !== NO_MASTER_YET || ++this.#failedLookupCount !== LOOKUPS_BEFORE_WARNING) return
     const { host, self } = this.#parts
     host.log.warn(
       { brokerName: self.brokerName },
@@ -303,7 +303,7 @@ export class HaSlave implements ReplicationPolicy {
     return { reason, isDiverged: false, commonEnd: undefined }
   }
 
-  /** @param plain set if the master is a RocketMQ broker */
+  /** Starts replicating over a connection. @param plain set if the master is a RocketMQ broker */
   #open(
     connection: Connection,
     plain: { readonly address: string | undefined; readonly logStart: number } | undefined,

@@ -51,7 +51,7 @@ export class MasterComparison {
     if (!this.#timer) return
     const commonEnd = this.#comparison.divergedAt
     if (commonEnd === undefined) return this.#runAfter(COMPARE_INTERVAL_MS)
-    // Only an operator can choose the right copy, because a replica that copied damage has a valid checksum for it.
+    // Leave the choice of the right log to an operator: a replica that copied damage has a valid checksum for it.
     const reason =
       `its message at log offset ${commonEnd} differs from that of its master, and either may be damaged. ` +
       `Compare both with ternmq store dump. To keep the master's copy, run: ternmq broker rebuild ${self.address}`

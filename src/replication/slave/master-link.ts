@@ -41,7 +41,7 @@ interface MasterLinkParts {
 
 /** The slave's side of the connection to its master: receives the log and reports what is stored. */
 export class MasterLink {
-  /** Monotonic time of the last bytes from the master. */
+  /** Monotonic time at which bytes last arrived from the master. */
   receivedMs: number
   /** Monotonic time of the last report to the master; 0 before the first. */
   reportedMs = 0
@@ -58,8 +58,8 @@ export class MasterLink {
   #reportedEnd = -1
   #receivedBytes = 0
   readonly #rate: ByteRate
-  #tick: Timer | undefined
-  #diskCheck: Timer | undefined
+  #tickTimer: Timer | undefined
+  #diskCheckTimer: Timer | undefined
   #isClosed = false
 
   constructor(parts: MasterLinkParts) {
@@ -161,7 +161,7 @@ export class MasterLink {
     this.receivedMs = this.#parts.clock.monoMs()
     this.#reader.isHeld = false
     for (const chunk of this.#unreadChunks.splice(0)) if (!this.#isClosed) this.#read(chunk)
-    if (!this.#diskCheck) this.#resume()
+    if (!this.#diskCheckTimer) this.#resume()
   }
 
   #resume(): void {
@@ -190,11 +190,11 @@ export class MasterLink {
   #stop(): void {
     this.#isClosed = true
     this.#runner.stop()
-    this.#tick?.cancel()
-    this.#diskCheck?.cancel()
+    this.#tickTimer?.cancel()
+    this.#diskCheckTimer?.cancel()
   }
 
-  /** The offset to report. It may include an incomplete record in memory, which confirms no message. */
+  /** The log end to report to the master. It may include a partial record in memory, which confirms no message. */
   get #storedEnd(): number {
     const { copier, store } = this.#parts
     const { confirmedEnd, log } = store
@@ -216,8 +216,8 @@ export class MasterLink {
   #awaitDisk(): void {
     const { clock, connection } = this.#parts
     connection.pause()
-    this.#diskCheck = clock.after(DISK_CHECK_MS, () => {
-      this.#diskCheck = undefined
+    this.#diskCheckTimer = clock.after(DISK_CHECK_MS, () => {
+      this.#diskCheckTimer = undefined
       // Restart the silence timeout, because this slave had paused reading.
       this.receivedMs = clock.monoMs()
       this.#resume()
@@ -227,7 +227,7 @@ export class MasterLink {
   /** Sends a heartbeat while nothing else is reported. Closes a silent connection. */
   #armTick(): void {
     const { clock, connection, log } = this.#parts
-    this.#tick = clock.after(TICK_MS, () => {
+    this.#tickTimer = clock.after(TICK_MS, () => {
       const nowMs = clock.monoMs()
       this.#rate.read(this.#receivedBytes, nowMs)
       if (nowMs - this.receivedMs > SILENCE_MS_MAX && !this.#reader.isHeld) {

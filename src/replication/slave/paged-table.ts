@@ -23,7 +23,7 @@ interface Page {
   /** The number of entries on all pages together. */
   readonly total: number
   readonly dataVersion: FastJson
-  /** `dataVersion` as text. */
+  /** The table's `dataVersion`, as text. */
   readonly version: string
 }
 
@@ -70,13 +70,13 @@ export async function readTable(
   throw new MqError('busy', `${table.fileName} of the master changes while it is copied`)
 }
 
-/** @returns 'changed' if the table has changed between two pages */
+/** Reads all pages of a table. Returns 'changed' if the table has changed between two pages. */
 async function readPages(
   table: PagedTable,
   known: string | undefined,
   request: MasterRequester,
 ): Promise<WholeTable | 'changed' | 'same'> {
-  // the first entry is enough to get the version
+  // If a version is known, request only one entry first, which is enough to compare the versions.
   const countMax = known === undefined ? PAGE_ENTRIES : 1
   let page = await readPage(table, { seq: 0, countMax, version: '' }, request)
   const { dataVersion, version } = page

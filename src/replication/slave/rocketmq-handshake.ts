@@ -12,7 +12,7 @@ interface RocketmqHandshakeParts {
   readonly store: MessageStore
   readonly copier: LogCopier
   readonly connection: Pick<Connection, 'write'>
-  /** Start of the master's log, for an empty store. */
+  /** The offset at which the master's log starts. Used if this slave's store is empty. */
   readonly logStart: number
   /** `host:port` of this slave for clients. */
   readonly ownAddress: string
@@ -64,7 +64,7 @@ export class RocketmqHandshake {
     if (this.#expectedBytes.length === 0) this.#begun()
   }
 
-  /** @throws MqError when the bytes do not continue the log */
+  /** Handles log bytes from the master. @throws MqError when they do not continue the log */
   log(offset: number, bytes: Buffer): void {
     if (this.#isRefused) return
     const { copier } = this.#parts

@@ -59,7 +59,7 @@ export class SlaveHandshake {
   readonly #nonce: string
   readonly #commits: readonly SlaveCommit[]
   /** What the master must send next. Nothing from the master is trusted before its proof. */
-  #next: 'proof' | 'welcome' | 'log' = 'proof'
+  #expectedFrame: 'proof' | 'welcome' | 'log' = 'proof'
 
   constructor(parts: SlaveHandshakeParts) {
     this.#parts = parts
@@ -86,20 +86,20 @@ export class SlaveHandshake {
     connection.write(Buffer.concat([HANDSHAKE_MAGIC, encodeSlaveMessage(hello)]))
   }
 
-  /** @throws MqError when the bytes do not continue the log */
+  /** Handles log bytes from the master. @throws MqError when they do not continue the log */
   log(offset: number, bytes: Buffer): void {
     this.#checkNext(offset)
     this.#parts.copier.append(bytes)
   }
 
-  /** @throws MqError badFrame when this log lacks bytes that the master has sent */
+  /** Handles the master's heartbeat. @throws MqError badFrame when this log lacks bytes that the master has sent */
   heartbeat(offset: number): void {
     this.#checkNext(offset)
     this.#parts.onCaughtUp?.()
   }
 
   #checkNext(offset: number): void {
-    if (this.#next !== 'log') throw earlyFrameError('its log')
+    if (this.#expectedFrame !== 'log') throw earlyFrameError('its log')
     this.#parts.copier.checkNext(offset)
   }
 
@@ -109,11 +109,11 @@ export class SlaveHandshake {
    */
   control(kind: number, content: Buffer): Steps | undefined {
     const { onRefused } = this.#parts
-    if (this.#next === 'proof') {
+    if (this.#expectedFrame === 'proof') {
       if (kind !== ControlKind.CHALLENGE) throw earlyFrameError(`frame ${-kind}`)
       this.#answerChallenge(content)
     } else if (kind === ControlKind.REFUSAL) onRefused(decodeRefusal(content))
-    else if (this.#next === 'welcome') {
+    else if (this.#expectedFrame === 'welcome') {
       if (kind !== ControlKind.WELCOME) throw earlyFrameError(`frame ${-kind}`)
       this.#handleWelcome(content)
     } else return this.#handleStateFrame(kind, content)
@@ -180,7 +180,7 @@ export class SlaveHandshake {
     const own = { proof: isSame ? proofOf(settings.secret, 'slave', nonces) : '' }
     const isUnknown = settings.secret === '' && !settings.isTrusted(connection)
     if (isUnknown || !isSame) {
-      // Send the proof anyway, so that the master reports the refusal too.
+      // Send the proof even when refusing the master, so that the master reports the refusal too.
       connection.write(encodeSlaveMessage(own))
       const difference =
         settings.secret === ''
@@ -190,7 +190,7 @@ export class SlaveHandshake {
       onRefused({ reason, isDiverged: false, commonEnd: undefined })
       return
     }
-    this.#next = 'welcome'
+    this.#expectedFrame = 'welcome'
     connection.write(Buffer.concat([encodeSlaveMessage(own), encodeSlaveMessage({ commits: this.#commits })]))
   }
 
@@ -202,7 +202,7 @@ export class SlaveHandshake {
     copier.restart()
     epochs.replace(welcome.epochs)
     tables.ownCommitsSent(this.#commits)
-    this.#next = 'log'
+    this.#expectedFrame = 'log'
     onWelcome(welcome)
   }
 }

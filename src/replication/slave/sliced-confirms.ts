@@ -5,7 +5,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 interface SlicedConfirmsParts {
   readonly clock: Clock
   readonly store: Pick<MessageStore, 'confirm' | 'confirmedEnd'>
-  /** Called after each slice. */
+  /** Called after each time slice in which messages were confirmed. */
   readonly onConfirmed: () => void
 }
 
@@ -15,7 +15,7 @@ export class SlicedConfirms {
   readonly #slices: CopySlices
   #storedEnd = 0
   /** The log offset that the last step confirmed. It can be inside a record. */
-  #at = 0
+  #confirmedEnd = 0
   #isPaused = false
 
   constructor(parts: SlicedConfirmsParts) {
@@ -32,10 +32,13 @@ export class SlicedConfirms {
   readonly #confirm = (): void => {
     const { onConfirmed, store } = this.#parts
     do {
-      this.#at = Math.min(Math.max(this.#at, store.confirmedEnd) + COPY_STEP_BYTES, this.#storedEnd)
-      store.confirm(this.#at)
-      this.#isPaused = this.#at < this.#storedEnd && this.#slices.isDue(COPY_STEP_BYTES)
-    } while (this.#at < this.#storedEnd && !this.#isPaused)
+      this.#confirmedEnd = Math.min(
+        Math.max(this.#confirmedEnd, store.confirmedEnd) + COPY_STEP_BYTES,
+        this.#storedEnd,
+      )
+      store.confirm(this.#confirmedEnd)
+      this.#isPaused = this.#confirmedEnd < this.#storedEnd && this.#slices.isDue(COPY_STEP_BYTES)
+    } while (this.#confirmedEnd < this.#storedEnd && !this.#isPaused)
     if (this.#isPaused) void this.#slices.pause().then(this.#confirm)
     onConfirmed()
   }

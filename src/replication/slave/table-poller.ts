@@ -51,7 +51,7 @@ export class TablePoller {
   readonly #versions = new Map<string, string>()
   /** Contents of the tables that have no reliable version, by file. */
   readonly #contents = new Map<string, Buffer>()
-  #knownMaster = ''
+  #polledMasterAddress = ''
   /** Fetched delay and timer progress that waits until the local log has caught up. */
   #pendingProgress:
     | { readonly logEnd: number; readonly tables: readonly (readonly [string, RemotingCommand])[] }
@@ -60,7 +60,7 @@ export class TablePoller {
   #progressTimer: Timer | undefined
   #isBusy = false
   #isStopped = false
-  #failure = ''
+  #lastFailureText = ''
 
   constructor(parts: TablePollerParts) {
     this.#parts = parts
@@ -95,34 +95,34 @@ export class TablePoller {
     this.#isBusy = true
     try {
       if (address !== undefined) await this.#copy(address)
-      if (address !== undefined && this.#failure !== '')
+      if (address !== undefined && this.#lastFailureText !== '')
         log.info({ master: address }, 'the master returns its tables again')
-      this.#failure = ''
+      this.#lastFailureText = ''
     } catch (error) {
       if (this.#isStopped) return
       const failure = messageOf(error)
       const fields = { master: address, error: failure }
-      if (failure === this.#failure) log.debug(fields, 'still cannot copy the tables of the master')
+      if (failure === this.#lastFailureText) log.debug(fields, 'still cannot copy the tables of the master')
       else log.warn(fields, 'could not copy the tables of the master; retrying')
-      this.#failure = failure
+      this.#lastFailureText = failure
     }
     this.#isBusy = false
     this.#schedulePoll()
   }
 
   async #copy(address: string): Promise<void> {
-    if (address !== this.#knownMaster) {
+    if (address !== this.#polledMasterAddress) {
       this.#versions.clear()
       this.#contents.clear()
       this.#pendingProgress = undefined
-      this.#knownMaster = address
+      this.#polledMasterAddress = address
     }
     const logEnd = await this.#logEndOf(address)
     await this.#copyPagedTable(address, TOPIC_TABLE, logEnd)
     await this.#copyPagedTable(address, GROUP_TABLE)
     for (const [code, fileName] of UNPAGED_TABLES) {
       const response = await this.#request(address, code)
-      if (!this.#isNew(fileName, response)) continue
+      if (!this.#hasTableChanged(fileName, response)) continue
       await this.#replaceTable(fileName, response.body)
       this.#contents.set(fileName, response.body)
     }
@@ -134,8 +134,8 @@ export class TablePoller {
     return Number(decodeKvTable(body).get('commitLogMaxOffset') ?? 0)
   }
 
-  #isNew(fileName: string, { body, code }: RemotingCommand): boolean {
-    // brokers before 5.0 have fewer tables
+  #hasTableChanged(fileName: string, { body, code }: RemotingCommand): boolean {
+    // Ignore a table that the master does not support, because brokers before 5.0 have fewer tables.
     return code !== ResponseCode.REQUEST_CODE_NOT_SUPPORTED && !this.#contents.get(fileName)?.equals(body)
   }
 
@@ -144,8 +144,8 @@ export class TablePoller {
     const { clock, plainMaster, tables } = this.#parts
     const bytes = Buffer.isBuffer(content) ? content : Buffer.concat(await writeInSlices(content, clock))
     const take = await this.#runner.run(tables.prepare(fileName, bytes, logEnd))
-    // the tables of another master can have arrived meanwhile
-    if (this.#isStopped || plainMaster() !== this.#knownMaster)
+    // Check the master again, because this slave may have switched to another one during the decoding.
+    if (this.#isStopped || plainMaster() !== this.#polledMasterAddress)
       throw new MqError('connectionLost', 'the connection to the master has ended')
     take()
   }
@@ -157,7 +157,7 @@ export class TablePoller {
     const whole = await readTable(table, this.#versions.get(fileName), request)
     if (!whole) return
     await this.#replaceTable(fileName, whole.content, logEnd)
-    // the mappings of static topics come with the topics
+    // The queue mappings of static topics are part of the topic table.
     const topicQueueMappingInfoMap = whole.content.topicQueueMappingDetailMap
     if (table === TOPIC_TABLE)
       await this.#replaceTable('topicQueueMapping.json', { topicQueueMappingInfoMap })
@@ -185,7 +185,7 @@ export class TablePoller {
       return
     }
     for (const [fileName, response] of this.#pendingProgress.tables) {
-      if (!this.#isNew(fileName, response)) continue
+      if (!this.#hasTableChanged(fileName, response)) continue
       replaceTableSync(tables, fileName, response.body)
       this.#contents.set(fileName, response.body)
     }

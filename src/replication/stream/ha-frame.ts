@@ -33,7 +33,7 @@ export function encodeReport(offset: number): Buffer {
 
 /** Receives the parts of the master's stream. */
 export interface FrameEvents {
-  /** The next bytes of the log. A frame can arrive in several pieces. Valid only during the call. */
+  /** Called with the next log bytes, which are valid only during the call. A frame can arrive in several pieces. */
   log(offset: number, bytes: Buffer): void
   /** A frame without bytes: the master has nothing new, and continues at `offset`. */
   heartbeat(offset: number): void
@@ -60,7 +60,7 @@ export class HaFrameReader {
   }
 
   /**
-   * @returns the number of bytes read: all of them, unless the reader is paused
+   * Parses a chunk. Returns the number of bytes read: all of them, unless the reader is paused.
    * @throws RangeError when the stream is invalid, and what the event handlers throw
    */
   consume(chunk: Buffer): number {

@@ -28,7 +28,7 @@ export const SLAVE_MESSAGE_BYTES_MAX = 64 * 1024 * 1024
  * log offset is never negative.
  */
 export const ControlKind = {
-  /** `Challenge`, the answer to `SlaveHello`. */
+  /** The master's authentication challenge, in answer to the slave's hello. */
   CHALLENGE: 1,
   /** A `Welcome`: the slave is accepted, and the log follows. */
   WELCOME: 2,
@@ -38,17 +38,17 @@ export const ControlKind = {
   TABLE: 4,
   /** Incremental table changes, one per line. */
   CHANGES: 5,
-  /** End offsets of expired queues, for a slave with `wantsExpired`. Sent after the log that the master had then. */
+  /** The end offsets of expired queues, for a slave that asked for them. Sent after the log that precedes them. */
   EXPIRED: 6,
   /** `GroupFeatures` after a change. It precedes all data that depends on the change. */
   FEATURES: 7,
   /** `replicas`: the addresses of all replicas that the master knows. A slave needs them after its promotion. */
   REPLICAS: 8,
-  /** A `ReplicaCalls` message. In the other direction, a slave prefixes it with its negated size as a report. */
+  /** A request or response between replicas. A slave sends one after its negated size, in place of an offset report. */
   CALL: 9,
   /** `from`, `end`: the master has lost the records in this range, and continues after it. */
   GAP: 10,
-  /** `LogBounds`, in a group that uses segments. Sent in order after earlier table changes. */
+  /** The log's start and expiry offsets, in a group with segments. Sent after the table changes that precede them. */
   BOUNDS: 11,
 } as const
 
@@ -91,7 +91,7 @@ export interface Challenge {
 
 export interface Welcome extends HaIdentity {
   readonly epochs: readonly Epoch[]
-  /** Log offset at which the stream begins: the end of the slave, or the start of the master's log. */
+  /** The log offset at which the stream begins: the end of the slave's log, or the start of the master's. */
   readonly from: number
   readonly features: GroupFeatures
 }
@@ -103,13 +103,13 @@ export interface Refusal {
   readonly isDiverged: boolean
   /** Offset up to which both logs are the same, if that is known. */
   readonly commonEnd: number | undefined
-  /** Whether the slave is merely too far behind and may copy everything again. Needs an intact master with segments. */
+  /** Whether the slave is only too far behind and may copy the store anew. Needs an intact master with segments. */
   readonly mayStartOver?: boolean
   /** The size of the master's store, which the slave would copy if it starts over. */
   readonly storeBytes?: number
 }
 
-/** Where the master's log begins, and its `MessageStore.expiredEnd`. */
+/** The offset at which the master's log begins, and the one before which its messages have expired. */
 export interface LogBounds {
   readonly logStart: number
   readonly expiredEnd: number

@@ -8,8 +8,8 @@ import type { RecordMark } from './handshake.ts'
 
 /**
  * The CRC of the record at a log offset, confirmed or not; -1 if no record begins there or it is damaged.
- * @param end the end of the compared log. If that is after the record, the CRC includes the next header, because
- * perhaps only one of the two logs ended its file there
+ * @param end the end of the compared log. If that is after the record, the CRC also covers the next 8 bytes, to detect
+ * that only one of the two logs has an end-of-file marker there
  */
 export function crcOfRecord({ damage, log }: MessageStore, at: number, end: number): number {
   if (at < log.minOffset || at + 8 > log.end) return -1

@@ -6,7 +6,7 @@ const SIZE_BYTES = 4
 
 /** Callbacks for the data that a slave sends to its master. */
 export interface SlaveEvents {
-  /** Called with a TernMQ slave's message. After `beginReports`, each is prefixed with its negated size as a report. */
+  /** Called with a TernMQ slave's message. After the handshake, each follows its negated size, sent like an offset. */
   message(content: Buffer): void
   /** Called with the slave's latest reported log offset. Earlier reports may be skipped. */
   report(offset: number): void
@@ -22,10 +22,10 @@ export class SlaveReader {
   /** Maximum size of a message. It grows when the slave is authenticated. */
   messageBytesMax = FIRST_MESSAGE_BYTES_MAX
   readonly #events: SlaveEvents
-  #part: 'start' | 'size' | 'message' | 'reports' | 'nothing' = 'start'
-  /** The buffer for the part that is being read. `#filled` counts the bytes that have arrived. */
-  #target = Buffer.alloc(HANDSHAKE_MAGIC.length)
-  #filled = 0
+  #expectedPart: 'start' | 'size' | 'message' | 'reports' | 'nothing' = 'start'
+  /** The buffer for the part of the stream that is being read. `#filledBytes` counts the bytes that have arrived. */
+  #partBuffer = Buffer.alloc(HANDSHAKE_MAGIC.length)
+  #filledBytes = 0
   #isRocketmq = false
   #hasBegun = false
 
@@ -33,7 +33,7 @@ export class SlaveReader {
     this.#events = events
   }
 
-  /** Whether the slave follows RocketMQ's protocol, without a check of its log. */
+  /** Whether the slave uses RocketMQ's replication protocol, which cannot verify the slave's log. */
   get isRocketmq(): boolean {
     return this.#isRocketmq
   }
@@ -46,33 +46,33 @@ export class SlaveReader {
 
   /** Stops reading when the connection ends. Bytes that have already arrived are ignored. */
   stop(): void {
-    this.#part = 'nothing'
+    this.#expectedPart = 'nothing'
   }
 
   consume(chunk: Buffer): void {
     let at = 0
-    while (at < chunk.length && this.#part !== 'nothing') {
-      if (this.#part === 'reports' && this.#filled === 0) at = lastReportAt(chunk, at)
-      const copied = chunk.copy(this.#target, this.#filled, at)
+    while (at < chunk.length && this.#expectedPart !== 'nothing') {
+      if (this.#expectedPart === 'reports' && this.#filledBytes === 0) at = lastReportAt(chunk, at)
+      const copied = chunk.copy(this.#partBuffer, this.#filledBytes, at)
       at += copied
-      this.#filled += copied
-      if (this.#part === 'start' && !isSlaveStart(this.#target, chunk[at])) this.#refuse()
-      else if (this.#filled === this.#target.length) this.#onPartComplete()
+      this.#filledBytes += copied
+      if (this.#expectedPart === 'start' && !isSlaveStart(this.#partBuffer, chunk[at])) this.#refuse()
+      else if (this.#filledBytes === this.#partBuffer.length) this.#onPartComplete()
     }
   }
 
   #onPartComplete(): void {
-    const content = this.#target
-    if (this.#part === 'reports') {
-      this.#filled = 0
+    const content = this.#partBuffer
+    if (this.#expectedPart === 'reports') {
+      this.#filledBytes = 0
       const offset = int64At(content, 0)
       if (offset < 0 && !this.#isRocketmq) this.#expectMessage(-offset)
       else this.#events.report(offset)
-    } else if (this.#part === 'message') {
+    } else if (this.#expectedPart === 'message') {
       if (this.#hasBegun) this.beginReports()
       else this.#expect('size', SIZE_BYTES)
       this.#events.message(content)
-    } else if (this.#part === 'size') this.#expectMessage(int32At(content, 0))
+    } else if (this.#expectedPart === 'size') this.#expectMessage(int32At(content, 0))
     else if (content.equals(HANDSHAKE_MAGIC)) this.#expect('size', SIZE_BYTES)
     else if (content[0] === 0) {
       this.#isRocketmq = true
@@ -87,9 +87,9 @@ export class SlaveReader {
   }
 
   #expect(part: 'size' | 'message' | 'reports', bytes: number): void {
-    this.#part = part
-    this.#target = Buffer.allocUnsafeSlow(bytes)
-    this.#filled = 0
+    this.#expectedPart = part
+    this.#partBuffer = Buffer.allocUnsafeSlow(bytes)
+    this.#filledBytes = 0
   }
 
   #refuse(): void {

@@ -72,7 +72,7 @@ function userHandlers(port: AuthAdminPort): HandlersByCode {
     [RequestCode.AUTH_CREATE_USER]: (request) => {
       const change = decodeUserChange(request.body)
       return changeFor(request, change, (tables, username) => {
-        if (!(directory.isShared && isChangeApplied(change, tables.users.get(username))))
+        if (!(directory.isInCatalogue && isChangeApplied(change, tables.users.get(username))))
           tables.users.create(username, change)
       })
     },
@@ -132,7 +132,7 @@ function aclHandlers(port: AuthAdminPort): HandlersByCode {
       return changeUser(port, usernameOf(subject), (tables) => {
         const username = userOf(tables, subject)
         const pattern = resource ? parseResourcePattern(resource) : undefined
-        if (!directory.isShared || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
+        if (!directory.isInCatalogue || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
       })
     },
     [RequestCode.AUTH_GET_ACL]: (request) => {

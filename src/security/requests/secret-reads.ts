@@ -3,7 +3,7 @@ import { type User, userInfoJson } from '../../auth/user.ts'
 import type { Host } from '../../base/host.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 
-/** The minimum time between two logged hints, because a proxy repeats its query for each request that it refuses. */
+/** The minimum time between two log hints that a secret was withheld, as a proxy repeats its query very often. */
 const HINT_INTERVAL_MS = 60_000
 
 const MISSING_SECRET_HINT =
@@ -28,7 +28,7 @@ export class SecretReads {
   userInfoFor(reader: Principal | undefined, user: User, peer: string): FastJsonObject {
     const { clock, log } = this.#host
     if (user.hashes) return userInfoJson(user)
-    // The audit log records every response that has a `password` field.
+    // Return the password only here. The audit log records every response that has a `password` field.
     if (this.#isAllowed && reader?.isSuper) return { password: user.password, ...userInfoJson(user) }
     const facts = { user: reader?.name, request: 'AUTH_GET_USER', peer }
     if (clock.monoMs() - this.#hintedMs >= HINT_INTERVAL_MS) {

@@ -29,7 +29,7 @@ const DUPLICATE_SIGINT_MS = 500
 
 /**
  * Adds the admin commands, which use this process's terminal, files and environment.
- * @param word the noun or shortcut that was typed, whose verbs are loaded
+ * @param word the typed command word, such as `topic`, whose subcommands are loaded
  * @param isAlone leaves out all other commands
  */
 export async function addAdminCli(
@@ -114,7 +114,7 @@ function processEnvironment(): CliEnvironment {
   }
 }
 
-/** Reads credentials and TLS options from the environment. Secrets have no flags, which other users could see. */
+/** Reads credentials and TLS options from the environment. Secrets have no flags, as other users could see those. */
 function securityOf(
   variables: NodeJS.ProcessEnv,
   side?: 'source',

@@ -28,7 +28,7 @@ import { refuseBackupAsRoot, withOwnerAdvice } from './backup-owners.ts'
 import { backupSettingsOf } from './backup-settings.ts'
 import { runTierCommand, type ToolParts } from './tier-runs.ts'
 
-/** For each command, the text that tells the user the state of things after it has stopped halfway. */
+/** For each command, the text that tells the user what state an interrupted run has left behind. */
 const INTERRUPTION_ADVICE: Readonly<Record<OfflineCommand['kind'], string>> = {
   backup: 'The earlier backups are intact, and the next one continues with what was copied',
   restore: 'The restore is not finished: run it again',
@@ -39,7 +39,7 @@ const INTERRUPTION_ADVICE: Readonly<Record<OfflineCommand['kind'], string>> = {
   list: 'The list is not complete',
 }
 
-/** The time to release a lease after an interruption. After that, pending bucket requests are aborted. */
+/** The time that an interrupted command gets to release its bucket lease. Then pending bucket requests are aborted. */
 const INTERRUPT_GRACE_MS = 3000
 
 /**

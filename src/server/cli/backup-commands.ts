@@ -9,11 +9,11 @@ import {
   addRestoreFlags,
   addStoreFlags,
   commandBaseOf,
+  commandRunnerOf,
   exitCodesHelp,
   parseAmountFlag,
   type RestoreFlags,
   restoreChoicesOf,
-  runnerOf,
 } from './offline-commands.ts'
 
 const DEFAULT_KEEP_COUNT = 7
@@ -33,7 +33,7 @@ export function addBackupCommands(program: Command, environment: CliEnvironment)
       '<folder>',
       'folder of the backups of this store, s3://bucket/prefix or file:///folder',
     )
-  const run = runnerOf(program, environment)
+  const run = commandRunnerOf(program, environment)
   add(
     'backup',
     'copy what is new in the store of this machine to a folder or bucket, also while the broker runs',

@@ -10,7 +10,7 @@ import { modules } from '../modules.ts'
 import { fileCatalogueOf } from '../system/catalogue.ts'
 import { configForFolder } from '../system/store-places.ts'
 
-const FILE_SETTING = /^(tls\w+Path|(amqp|mqtt)\w+File)$/
+const FILE_SETTING_PATTERN = /^(tls\w+Path|(amqp|mqtt)\w+File)$/
 
 export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): BackupSettings {
   const { aclEnable, kvConfigPath, plainAclFile, storePathCommitLog, storePathRootDir } = config
@@ -21,11 +21,11 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
     get namedFiles() {
       return {
         plainAclFile: aclEnable ? plainAclFile : '',
-        // The file may not exist yet: the NameServer creates it with its first key.
+        // Back up the NameServer's key-value file only if it exists: it is created with the first key.
         kvConfigPath: kvConfigPath && disk.statSync(kvConfigPath) ? kvConfigPath : '',
         ...Object.fromEntries(
           Object.entries(config)
-            .filter(([name]) => FILE_SETTING.test(name))
+            .filter(([name]) => FILE_SETTING_PATTERN.test(name))
             .map(([name, path]) => [name, filesAt(disk, String(path))]),
         ),
       }
@@ -37,16 +37,16 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
       if (namespaces?.has(CATALOGUE_NAMESPACE))
         file.replaceSync(namespaces.set(CATALOGUE_NAMESPACE, new Map()))
     },
-    fateOf: (dir) => fateOf(readMachineState(disk, storePathRootDir), dir),
+    fateOf: (dir) => storeAssignmentOf(readMachineState(disk, storePathRootDir), dir),
     storeAt: (dir) => storeSettingsOf(configForFolder(config, dir), { memoryBytes, processId: 0 }),
   }
 }
 
-/**
- * Whether a backed-up store is assigned to this machine or was removed from it. A backup has one folder for all
- * replicas.
- */
-function fateOf(machine: MachineState | undefined, dir: string): 'assigned' | 'removed' | undefined {
+/** Whether a backed-up store is assigned to this machine or was removed from it. Replicas share one backup folder. */
+function storeAssignmentOf(
+  machine: MachineState | undefined,
+  dir: string,
+): 'assigned' | 'removed' | undefined {
   const isThere = (folder: string): boolean => folder.replace(/replica-\d+$/, 'replica-0') === dir
   const member = machine?.members.find(({ folder }) => isThere(folder))
   if (member) return member.serial > 0 ? 'assigned' : undefined

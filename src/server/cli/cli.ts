@@ -54,7 +54,7 @@ function redactFlagValue(error: string): string {
   return error.replace(/^(error: unknown option '[^=]*)=.*/s, "$1=...'")
 }
 
-/** Rewrites the ways of asking for help that commander lacks into a command with a help flag. */
+/** Rewrites help requests that the commander package does not support into a command with `--help`. */
 function withHelpFlag(words: readonly string[]): readonly string[] {
   if (words[0] === HELP_ALL) return ['start', HELP_ALL]
   // Rewrite `help topic list` to `topic list --help`, because commander would print the help of `topic`.

@@ -11,7 +11,7 @@ const MIB = 1024 * 1024
 /** The share of a container's memory for the enlarged heap of a large store. By default, Node.js uses half. */
 const LARGE_HEAP_SHARE = 0.8
 
-/** How often the heap is measured again while unaccounted memory takes a large part of the budget. */
+/** How often the heap is measured again while memory that no component accounts for fills much of the budget. */
 const MEASURE_MS = 30_000
 
 /**
@@ -20,11 +20,11 @@ const MEASURE_MS = 30_000
  */
 const PARENT_VARIABLE = 'SMALLER_HEAP_PID'
 
-interface Watched {
+interface WatchedProcess {
   readonly log: Logger
   readonly heapBytesMax: number
   readonly processBytes: number
-  /** Whether `processBytes` comes from a setting, so that V8 does not know the limit. */
+  /** Whether the process's memory limit comes from a setting, so that V8 does not know it. */
   readonly isLimitSet: boolean
   budget(): HeapBudget
   isLoading(): boolean
@@ -36,7 +36,7 @@ interface Watched {
  * Reports the live heap size to the memory budget. If a store written by an earlier release does not fit while loading,
  * restarts the process with a larger heap, as V8 cannot raise its limit.
  */
-export function watchHeap(watched: Watched): void {
+export function watchHeap(watched: WatchedProcess): void {
   const { budget, heapBytesMax, isLimitSet, log, processBytes } = watched
   // Limit heap growth: with a large heap, V8 lets garbage grow to three times the live objects.
   if (isLimitSet && processBytes < 2 * heapBytesMax)
@@ -79,7 +79,7 @@ function restartWithLargerHeap(heapMiB: number): void {
   const env = { ...process.env, NODE_OPTIONS }
   const { execve } = process as { execve?: (file: string, args: string[], env: object) => never }
   if (execve && process.platform !== 'win32') execve(process.execPath, [process.execPath, ...args], env)
-  // Without `execve` (before Node.js 22.15), this process stays as the parent, so it frees its memory first.
+  // Free memory first: without `execve` (before Node.js 22.15), this process stays alive as the new one's parent.
   collectNow('major')
   collectNow('major')
   const child = spawn(process.execPath, args, {

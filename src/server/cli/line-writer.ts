@@ -22,14 +22,14 @@ export class LineWriter {
   readonly #writeSome: WriteSome
   readonly #clock: Clock
   /** The unwritten lines. Each is written separately, so that lines of processes that share a pipe do not mix. */
-  readonly #waiting: Buffer[] = []
+  readonly #waitingLines: Buffer[] = []
   #waitingBytes = 0
   /** How many bytes of the first waiting line have already been written. */
-  #written = 0
+  #firstLineSentBytes = 0
   /** Whether the output ends in the middle of a lost line, and so needs a line break first. */
-  #isTorn = false
+  #needsLineBreak = false
   #reportedCount = 0
-  #retry: Timer | undefined
+  #retryTimer: Timer | undefined
 
   constructor(writeSome: WriteSome, clock: Clock) {
     this.#writeSome = writeSome
@@ -37,7 +37,7 @@ export class LineWriter {
   }
 
   get isBehind(): boolean {
-    return this.#waiting.length > 0
+    return this.#waitingLines.length > 0
   }
 
   write(line: string): void {
@@ -48,7 +48,7 @@ export class LineWriter {
     }
     // Avoid Node's shared buffer pool: a waiting slice would keep the whole pool in memory.
     const bytes = Buffer.alloc(Buffer.byteLength(line), line)
-    this.#waiting.push(bytes)
+    this.#waitingLines.push(bytes)
     this.#waitingBytes += bytes.length
     this.flush()
   }
@@ -56,17 +56,17 @@ export class LineWriter {
   /** Writes as many waiting lines as the output accepts now. */
   flush(): void {
     let isWorking = false
-    for (let line = this.#waiting[0]; line; line = this.#waiting[0]) {
+    for (let line = this.#waitingLines[0]; line; line = this.#waitingLines[0]) {
       const outcome = this.#send(line)
       if (outcome === 'stalled') {
-        this.#retry ??= this.#clock.after(RETRY_MS, this.#flushAgain)
+        this.#retryTimer ??= this.#clock.after(RETRY_MS, this.#flushAgain)
         return
       }
       isWorking = outcome === 'written'
       if (!isWorking) this.lostCount++
-      this.#waiting.shift()
+      this.#waitingLines.shift()
       this.#waitingBytes -= line.length
-      this.#written = 0
+      this.#firstLineSentBytes = 0
     }
     const unreported = this.lostCount - this.#reportedCount
     if (!isWorking || unreported === 0) return
@@ -75,23 +75,23 @@ export class LineWriter {
   }
 
   readonly #flushAgain = (): void => {
-    this.#retry = undefined
+    this.#retryTimer = undefined
     this.flush()
   }
 
   #send(line: Buffer): 'written' | 'stalled' | 'lost' {
     try {
-      if (this.#isTorn) this.#writeSome(LINE_END)
-      this.#isTorn = false
-      while (this.#written < line.length) {
-        const count = this.#writeSome(line.subarray(this.#written))
+      if (this.#needsLineBreak) this.#writeSome(LINE_END)
+      this.#needsLineBreak = false
+      while (this.#firstLineSentBytes < line.length) {
+        const count = this.#writeSome(line.subarray(this.#firstLineSentBytes))
         if (count === 0) return 'stalled'
-        this.#written += count
+        this.#firstLineSentBytes += count
       }
       return 'written'
     } catch (error) {
       if (errnoOf(error) === 'EAGAIN') return 'stalled'
-      this.#isTorn ||= this.#written > 0
+      this.#needsLineBreak ||= this.#firstLineSentBytes > 0
       return 'lost'
     }
   }

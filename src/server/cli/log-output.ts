@@ -11,7 +11,7 @@ export class LogOutput {
   #isText: boolean
   #isEnded = false
   /** The lines that are buffered until `setFormat` is called. */
-  #held: string[] | undefined
+  #bufferedLines: string[] | undefined
 
   /** @param isTerminal whether the output is a terminal, for which the format `auto` means text */
   constructor(write: (text: string) => void, isTerminal: boolean) {
@@ -26,13 +26,13 @@ export class LogOutput {
 
   /** Holds lines back until `setFormat` is called. */
   hold(): void {
-    this.#held ??= []
+    this.#bufferedLines ??= []
   }
 
   setFormat(format: LogFormat): void {
     this.#isText = format === 'auto' ? this.#isTerminal : format === 'text'
-    const held = this.#held ?? []
-    this.#held = undefined
+    const held = this.#bufferedLines ?? []
+    this.#bufferedLines = undefined
     for (const line of held) this.write(line)
   }
 
@@ -48,7 +48,7 @@ export class LogOutput {
 
   /** Writes a line from pino. */
   write(line: string): void {
-    if (this.#held) this.#held.push(line)
+    if (this.#bufferedLines) this.#bufferedLines.push(line)
     else if (!this.#isEnded) this.#write(this.#isText ? textOf(line) : terminalLines(line))
   }
 }

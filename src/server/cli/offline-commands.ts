@@ -95,7 +95,7 @@ export function restoreChoicesOf(flags: RestoreFlags): RestoreChoices {
   }
 }
 
-export function runnerOf(
+export function commandRunnerOf(
   program: Command,
   environment: CliEnvironment,
 ): (command: OfflineCommand, flags: StoreFlags) => Promise<void> {

@@ -15,7 +15,7 @@ export class ProcessStop {
   readonly #stop: () => Promise<void>
   readonly #lingerMs: () => number
   readonly #streams: ServerStreams
-  #sinceMs: number | undefined
+  #stopBeganMs: number | undefined
 
   /** @param lingerMs returns the extra time for which a stopping Raft member still forwards requests */
   constructor(stop: () => Promise<void>, lingerMs: () => number, streams: ServerStreams) {
@@ -25,7 +25,7 @@ export class ProcessStop {
   }
 
   get hasBegun(): boolean {
-    return this.#sinceMs !== undefined
+    return this.#stopBeganMs !== undefined
   }
 
   /** Stops the process on SIGTERM or SIGINT, and a supervised broker when its channel to the supervisor closes. */
@@ -41,8 +41,8 @@ export class ProcessStop {
 
   /** Begins the shutdown. A second call has no effect. */
   begin(reason: string, onStopped: () => void = () => process.exit(0)): void {
-    if (this.#sinceMs !== undefined) return
-    this.#sinceMs = process.uptime() * 1000
+    if (this.#stopBeganMs !== undefined) return
+    this.#stopBeganMs = process.uptime() * 1000
     const limitMs = STOP_MS_MAX + this.#lingerMs()
     const timer = setTimeout(() => {
       this.#streams.printError(`still running ${limitMs} ms after ${reason}: exiting`)
@@ -62,7 +62,8 @@ export class ProcessStop {
 
   /** Begins the shutdown at the first signal. A second signal ends the process at once. */
   #onSignal(signal: string): void {
-    const isSecond = this.#sinceMs !== undefined && process.uptime() * 1000 - this.#sinceMs > SAME_SIGNAL_MS
+    const isSecond =
+      this.#stopBeganMs !== undefined && process.uptime() * 1000 - this.#stopBeganMs > SAME_SIGNAL_MS
     if (isSecond) process.exit(1)
     this.begin(signal)
   }

@@ -31,16 +31,14 @@ export interface RecordedServer extends ServerRole {
 
 const RECORD_SUFFIX = '.server'
 
-/**
- * Returns the folder of the server records. It is not a temporary folder, which the system may empty while servers run.
- */
+/** Returns the folder with a file per running server. Not a temporary one, which the system may empty meanwhile. */
 export function recordsDirOf(variables: NodeJS.ProcessEnv): string {
   return variables[clientVariables.runDir] || join(homeDir(), '.local', 'state', 'ternmq')
 }
 
 /**
- * Records a user's running servers, for `ternmq mqshutdown`. Each has a file with the two lines of a store lock and a
- * line with its role. A socket beside the file shows that the process still runs.
+ * Records a user's running servers, for `ternmq mqshutdown`. Each has a file that identifies its process, as a store
+ * lock does, and names its role. A socket beside the file shows that the process still runs.
  */
 export class ServerRecords {
   readonly #environment: LockEnvironment
@@ -95,7 +93,7 @@ export class ServerRecords {
       return undefined
     }
     const [parts = '', about = ''] = roleLine.split(/ (.*)/s, 2)
-    // If the record has a boot id, `isRunningLocally` has also compared the start time, which rules out pid reuse.
+    // A record with a boot id is certain, because the process start time was compared too, which rules out pid reuse.
     return { owner, parts: parts.split(','), about, isCertain: state === 'running' || owner.boot !== '' }
   }
 

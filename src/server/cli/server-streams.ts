@@ -57,7 +57,7 @@ export class ServerStreams {
 }
 
 function writerOf(stream: StandardStream, clock: Clock): LineWriter {
-  // Remove the handler that exits on a closed pipe. Still catch errors, as Node.js writes warnings itself.
+  // Remove the handler that exits on a closed pipe. Keep ignoring errors, as Node.js writes its warnings here too.
   stream.removeAllListeners('error')
   stream.on('error', () => writer.lostCount++)
   const isWindows = process.platform === 'win32'
@@ -67,8 +67,7 @@ function writerOf(stream: StandardStream, clock: Clock): LineWriter {
       stream.write(bytes)
       return bytes.length
     }
-    // Set this for each write: Node.js makes terminals blocking, and pipes too when a process sharing them starts or
-    // ends.
+    // Set non-blocking mode for each write: Node.js makes terminals blocking, and other processes can reset a pipe.
     if (!isWindows) stream._handle?.setBlocking?.(false)
     return writeSync(stream.fd, bytes)
   }, clock)

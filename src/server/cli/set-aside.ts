@@ -54,12 +54,12 @@ function* unrestoredMessagesIn(disk: Disk, path: string, copy: CutLogFile): Gene
       const message = decodeMessage(bytes, 0)
       const at = message.commitLogOffset
       if (at >= restoredEnd)
-        yield { message, restored: () => saveRestoreProgress(disk, path, at < lastAt ? at + 1 : end) }
+        yield { message, markRestored: () => saveRestoreProgress(disk, path, at < lastAt ? at + 1 : end) }
     }
   }
 }
 
-/** Returns the folder of the segments that were set aside, or undefined if there are none. */
+/** Returns the folder of the segments that a rebuild has moved out of the store, or undefined if there are none. */
 export function segmentsAside(disk: Disk, storeDir: string): string | undefined {
   const dir = EXPIRED_FOLDER.pathIn(storeDir)
   return disk.listSync(MANIFEST_FOLDER.pathIn(dir)).length > 0 ? dir : undefined
@@ -75,7 +75,7 @@ function* setAsideSegmentMessages(
 ): Generator<SetAsideMessage> {
   const rootDir = EXPIRED_FOLDER.pathIn(storeDir)
   const commitLogDir = LOG_FOLDER.pathIn(rootDir)
-  // `setSegmentsAside` leaves segments on their own file system, so search all log folders.
+  // Search all log folders, because segments that are set aside stay on their own file system.
   const logDirs = LOG_FOLDERS_FILE.in(disk, storeDir).read() ?? [{ dir: LOG_FOLDER.pathIn(storeDir) }]
   const pathOf = (name: string): string =>
     logDirs.map(({ dir }) => `${dir}/expired/${name}`).find((path) => disk.statSync(path)) ??
@@ -93,7 +93,11 @@ function* setAsideSegmentMessages(
     for (const record of segments.messages(readRestoreProgress(disk, path))) {
       const { at, buffer, physicalOffset } = record
       const restored = (): void => saveRestoreProgress(disk, path, physicalOffset + 1)
-      yield { message: decodeMessage(buffer, at), isCommitted: !segments.isUndecided(record), restored }
+      yield {
+        message: decodeMessage(buffer, at),
+        isCommitted: !segments.isUndecided(record),
+        markRestored: restored,
+      }
     }
   } finally {
     segments.close()

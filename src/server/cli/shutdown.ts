@@ -3,7 +3,7 @@ import type { LockEnvironment } from '../../base/host/lock/lock-environment.ts'
 import { RealLockEnvironment } from '../../base/host/real/real-lock-environment.ts'
 import { type RecordedServer, recordsDirOf, type ServerPart, ServerRecords } from './server-records.ts'
 
-/** How long to wait for a server to exit. It exits by itself after 10 s, or a Raft leader after `raftLingerMs` more. */
+/** How long to wait for a server to exit. It exits by itself after 10 s, plus `raftLingerMs` for a Raft leader. */
 const EXIT_WAIT_MS = 120_000
 const POLL_MS = 20
 
@@ -42,7 +42,7 @@ async function stop(
   world: LockEnvironment,
   { isCertain, owner }: RecordedServer,
 ): Promise<string | undefined> {
-  // The pid is never certain on Windows, where a signal would also kill the process without a clean stop.
+  // Send no signal if the pid may have been reused. That is always so on Windows, where a signal also kills at once.
   if (!isCertain) return 'cannot be stopped safely on this system: press Ctrl+C in its terminal'
   try {
     process.kill(owner.pid, 'SIGTERM')

@@ -83,9 +83,9 @@ describe('the sorted messages of a stopped broker', () => {
     assert.deepEqual([...tool.setAside('/store')], [])
     setSegmentsAside(host)
     for (const expected of ['abcdef', 'def', '']) {
-      const left = [...tool.setAside(tool.segmentsAside('/store') ?? '')]
+      const left = [...tool.setAside(tool.savedSegmentsDir('/store') ?? '')]
       assert.equal(left.map(({ message }) => message.body).join(''), expected)
-      left[2]?.restored()
+      left[2]?.markRestored()
     }
   })
 

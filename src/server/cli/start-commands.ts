@@ -16,7 +16,7 @@ import type { ConfigPrintMode, ServerSelection } from './start.ts'
 /** A command that starts a server, unless a subcommand follows, as in `ternmq broker list`. */
 interface StartCommand {
   readonly name: string
-  /** Name of RocketMQ's script without `.sh`; the same as `name` if there is none. */
+  /** The name of the matching RocketMQ script, without `.sh`; the same as `name` if there is none. */
   readonly alias: string
   readonly about: string
   readonly parts: ServerSelection
@@ -229,7 +229,7 @@ function addSettings(
     command.addOption(option.hideHelp(shown === 'main' && !isMain(name)))
   }
   const all = `print help with all ${settingNames.length} settings`
-  // The short help hides this option, and mentions it in its last line instead.
+  // Hide --help-all from the short help's option list, because its last line mentions the option.
   const option = new Option(HELP_ALL, all).hideHelp(shown === 'main')
   command.addOption(option).on('option:help-all', () => command.help())
   if (shown === 'main') command.addHelpText('after', `${HELP_ALL} shows all ${settingNames.length} settings.`)

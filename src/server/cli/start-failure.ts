@@ -34,7 +34,7 @@ function textOf(error: unknown): string {
     return toDo === undefined ? error.message : `${error.message}. ${toDo}`
   }
   if (!(error instanceof Error)) return String(error)
-  // System errors here come from the disk: a missing permission, a read-only file system or a full disk.
+  // Treat a system error as a disk problem: a missing permission, a read-only file system or a full disk.
   if (errnoOf(error) !== undefined) {
     const isFolder = 'syscall' in error && error.syscall === 'mkdir'
     const what = isFolder ? 'cannot create a folder of the store' : 'cannot use the store'

@@ -19,15 +19,15 @@ interface Parts {
  */
 export function reportStart(started: StartupReport, parts: Parts): void {
   const check = async (): Promise<void> => {
-    if (await parts.isReady()) print({ ...started, registrationProblem: undefined }, parts)
+    if (await parts.isReady()) printStartupReport({ ...started, registrationProblem: undefined }, parts)
     else parts.clock.after(READY_POLL_MS, () => void check())
   }
-  print(started, parts)
+  printStartupReport(started, parts)
   if (started.registrationProblem !== undefined) void check()
 }
 
 /** Prints the startup banner if the log format is text, or else one structured log line. */
-function print(started: StartupReport, { log, onReady, output }: Parts): void {
+function printStartupReport(started: StartupReport, { log, onReady, output }: Parts): void {
   if (started.registrationProblem === undefined) onReady?.(started)
   if (output.isText) {
     output.print(startupBanner(started))
@@ -41,7 +41,7 @@ function print(started: StartupReport, { log, onReady, output }: Parts): void {
       ...endpointsOf(ports),
       http,
       dashboard: dashboardAddress(started),
-      clients: clientsOf(namesrv, started),
+      clients: clientVariableText(namesrv, started),
     },
     ...(started.advertised && { advertised: started.advertised }),
     ...Object.fromEntries(ports.filter(({ addresses }) => addresses !== '').map(addressField)),
@@ -61,6 +61,6 @@ function addressField({ addresses, protocol: { listener, name } }: StartedPort):
   return [listener.shown?.logField ?? `${name}Addresses`, addresses]
 }
 
-function clientsOf(namesrv: Endpoint | undefined, { config }: StartupReport): string | undefined {
+function clientVariableText(namesrv: Endpoint | undefined, { config }: StartupReport): string | undefined {
   return namesrv && `NAMESRV_ADDR=${connectAddressOf(namesrv, config)}`
 }

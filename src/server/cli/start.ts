@@ -103,7 +103,7 @@ export async function start(
     const line = given.isTemporary ? beginTemporaryRun(given, (reason) => end(running, reason)) : given
     const host = realHost(log)
     const machine = { hostName: hostname(), isForNewStores: !parts.hasNamesrv }
-    // A formerly single broker that has become the first shard keeps running in the supervisor's process.
+    // A single broker that has become the first shard keeps running in the supervisor's own process.
     const hasBroker = (rootDir: string): boolean =>
       parts.hasBroker && (!isSupervisor(parts) || BROKER_NAME_FILE.existsIn(host.disk, rootDir))
     const config = await loadConfig(host, {
@@ -171,7 +171,7 @@ async function startServers(all: StartupContext): Promise<void> {
   checkServerRuntime()
   warnOfPorts(all)
   const writeGitIgnore = prepareGitIgnore(host, values.storePathRootDir)
-  const machine = await planStores(all)
+  const machine = await checkStoresAtStart(all)
   const hasBroker = machine ? machine.ownSettings !== undefined : parts.hasBroker
   Object.assign(values, machine?.ownSettings)
   const memoryBytes = machine?.memoryBytesPerBroker ?? (values.memoryBytesMax || host.memoryBytes)
@@ -211,7 +211,7 @@ async function startServers(all: StartupContext): Promise<void> {
       host,
       values,
       httpServingOf(all, servers),
-      handshakesOf(host, servers),
+      tlsHandshakesOf(host, servers),
     )
   await servers.system.start()
   await machine?.start()
@@ -245,7 +245,7 @@ async function stopServers({
 }: StartupContext): Promise<void> {
   await http?.close()
   await metrics?.close()
-  // Stop this process's NameServer last, unless its Raft member must forward requests at the same time as the others.
+  // Stop this process's servers last, unless its broker is a Raft member, which must drain together with the others.
   const lingersToo = config.values.enableDLegerCommitLog && machine?.ownSettings !== undefined
   await Promise.all([machine?.stop(), lingersToo && servers?.close()])
   await servers?.close()
@@ -275,7 +275,7 @@ function serveHttp(all: StartupContext, servers: ProcessServers): Promise<HttpSe
   })
   const serving = httpServingOf(all, servers, dashboard)
   const at = { host: values.bindAddress, port: values.httpPort }
-  return startHttp(serving, at, descriptorBudgetOf(values).httpConnections, handshakesOf(host, servers))
+  return startHttp(serving, at, descriptorBudgetOf(values).httpConnections, tlsHandshakesOf(host, servers))
 }
 
 function httpServingOf(
@@ -302,12 +302,12 @@ function httpServingOf(
   }
 }
 
-function handshakesOf({ clock, log }: Host, servers: ProcessServers): TlsHandshakes | undefined {
+function tlsHandshakesOf({ clock, log }: Host, servers: ProcessServers): TlsHandshakes | undefined {
   const first = servers.system.tls?.server
   if (!first) return undefined
   const tls = {
     ...first,
-    // Look the credentials up each time, because only the current `System` reloads certificates.
+    // Look the certificates up each time, because `servers.system` can be replaced, and only the new one reloads them.
     get credentials() {
       return (servers.system.tls?.server ?? first).credentials
     },
@@ -382,7 +382,7 @@ function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv 
     const about = `${names.join(' and ')} in ${resolve(values.storePathRootDir)}`
     const remove = records.add({ parts, about })
     process.once('exit', () => noting(remove))
-    // Listing the records also removes those of killed servers.
+    // List the running servers only for its side effect of removing the records of killed ones.
     records.running().catch(note)
   })
 }
@@ -410,7 +410,7 @@ function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Sta
  * Checks the existing stores before anything is opened.
  * @returns the machine's supervisor, or undefined for a single broker in this process
  */
-async function planStores(all: StartupContext): Promise<RunningMachine | undefined> {
+async function checkStoresAtStart(all: StartupContext): Promise<RunningMachine | undefined> {
   const { config, host, log, parts } = all
   if (!parts.hasBroker) return undefined
   refuseLedgerStore(host.disk, config.values, config.properties().storePathDLedgerCommitLog)
@@ -451,7 +451,7 @@ async function printConfig(config: LiveConfig, printed: ConfigPrintMode): Promis
  */
 function exitAfterLosingStore(reason: string, { log, output, streams }: StartupContext): void {
   log.error({}, reason)
-  // Silence the log, because pending work fails now and would log that it retries.
+  // Silence the log, because pending work now fails and would misleadingly log retries.
   output.end()
   streams.printError(reason)
   setTimeout(() => process.exit(1), EXIT_DELAY_MS)

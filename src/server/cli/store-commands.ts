@@ -21,7 +21,7 @@ import { LOG_FOLDERS_FILE } from '../../store/recovery/log-folders.ts'
 import type { RecoveryReport } from '../../store/recovery/recovery.ts'
 import { type StoreInspection, StoreInspector } from '../../store/store-inspector.ts'
 import { allLogDirs, type LogDirs, type StoreSettings } from '../../store/store-settings.ts'
-import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
+import { commitLogDirsOf, storeSettingsOf } from '../config/broker-config.ts'
 import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
 import { examineInstallation } from '../installation/installation.ts'
@@ -45,7 +45,7 @@ export function storeTool(host: Host): StoreTool {
   }
   return {
     take: async ({ dir, log: folders }, notify) => {
-      log = folders === undefined ? undefined : logPlaceIn(dir, folders)
+      log = folders === undefined ? undefined : logDirsOf(dir, folders)
       inspectorOf(dir)
       const inner = innerStoresText(disk, dir)
       if (inner) notify(inner)
@@ -67,9 +67,9 @@ export function storeTool(host: Host): StoreTool {
       if (!disk.statSync(`${dir}/ternmq`)) inspectorOf(dir)
       return setAsideMessages({ disk, log: host.log }, dir)
     },
-    segmentsAside: (dir) => segmentsAside(disk, dir),
+    savedSegmentsDir: (dir) => segmentsAside(disk, dir),
     convert: (conversion, notify) => convert(host, conversion, notify),
-    examine: (file, report, notify) => examineInstallation(host, { file, report, notify }),
+    previewStart: (file, report, notify) => examineInstallation(host, { file, report, notify }),
     rebuild: async (dir, delayLevels) => {
       refuseRaftMemberStore(disk, dir)
       checkDelayLevels(delayLevels)
@@ -86,13 +86,13 @@ export function storeTool(host: Host): StoreTool {
         delayLevels: delayLevels ?? withDelays(DELAY_LEVELS_DEFAULT, delays),
       })
       store.logGuard.check()
-      // Record the loss first, because the rebuild removes the evidence and can be interrupted.
+      // Record the data loss first, because the rebuild removes its evidence and can be interrupted.
       if (isDamaged || gaps.length + misplaced.size > 0) markLoss(disk, dir)
-      // Keep the queue folders: unlike the log, they have the offsets of expired and damaged messages.
+      // Delete only the key index. Unlike the log, the queue folders have the offsets of expired and damaged messages.
       deleteBelow(disk, `${dir}/index`)
       moveMisplaced({ disk, log: host.log }, dir)
       const { cut, gapCount, lostCountMax, scannedRecords } = openForRebuild(store)
-      // Keep the record of an earlier crash for the next start, because only a broker can tell its clients.
+      // Mark the store as unused, so that the next broker start still sees an earlier crash and can tell its clients.
       store.isUnused = true
       if (lostCountMax > 0) markLoss(disk, dir)
       await store.close({ isPatient: true })
@@ -197,7 +197,7 @@ async function convert(
   if (disk.statSync(target)) throw new MqError('invalidParameter', `${target} exists: choose a new folder`)
   if (disk.statSync(unfinished))
     throw new MqError('invalidParameter', `${unfinished} is left from an earlier attempt: delete it first`)
-  const log = folders === undefined ? undefined : logPlaceIn(dir, folders)
+  const log = folders === undefined ? undefined : logDirsOf(dir, folders)
   const plainLogs = log ? allLogDirs(log) : [`${dir}/commitlog`]
   const source = await lockStoreDir(disk, { dir, log }, notify)
   try {
@@ -228,14 +228,14 @@ function openForRebuild(store: MessageStore): RecoveryReport {
   }
 }
 
-function logPlaceIn(storePathRootDir: string, storePathCommitLog: string): LogDirs {
+function logDirsOf(storePathRootDir: string, storePathCommitLog: string): LogDirs {
   const rest = { readOnlyCommitLogStorePaths: '', acceptOddPaths: false }
-  return logPlaceOf({ storePathRootDir, storePathCommitLog, ...rest })
+  return commitLogDirsOf({ storePathRootDir, storePathCommitLog, ...rest })
 }
 
 /**
- * Locks a store's folder. A read-only file system stays unlocked: no other process writes there, unless it is also
- * mounted elsewhere, which `LockedDisk.take` has checked.
+ * Locks a store's folder. A read-only file system is not locked, because no process can write there. `LockedDisk.take`
+ * has already checked for a writer that has it mounted elsewhere.
  */
 async function lockStoreDir(
   disk: Disk,

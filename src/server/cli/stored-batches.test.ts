@@ -47,7 +47,7 @@ describe('a batch that is read without its queue', () => {
     for (const expected of ['abc', 'bc', 'c', '']) {
       const left = [...setAsideMessages(test.host, '/store')]
       assert.equal(left.map(({ message }) => message.body).join(''), expected)
-      left[0]?.restored()
+      left[0]?.markRestored()
     }
   })
 

@@ -33,9 +33,9 @@ export function beginTemporaryRun(line: CommandLine, end: (reason: string) => vo
       'badSetting',
       `--temporary creates its own store: remove --${flagName(placed)}. TMPDIR chooses the folder`,
     )
-  // Drop the settings variables, also for shards and replicas: test brokers must not register in a real cluster.
+  // Remove settings from the environment, which child brokers inherit, so none registers in a real cluster.
   for (const name of Object.keys(process.env)) if (isSettingVariable(name)) delete process.env[name]
-  // Listen before the folder is created, because an unhandled signal would skip its removal.
+  // Handle signals before the folder is created, because an unhandled signal would skip its removal.
   for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, end)
   watchParent(() => end('the end of the parent process'))
   // A broken stdout pipe also reveals a parent that exited before `watchParent` was called.

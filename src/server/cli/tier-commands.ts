@@ -5,10 +5,10 @@ import {
   addStoreFlags,
   collectRepeatedFlag,
   commandBaseOf,
+  commandRunnerOf,
   exitCodesHelp,
   type RestoreFlags,
   restoreChoicesOf,
-  runnerOf,
 } from './offline-commands.ts'
 
 interface Flags extends RestoreFlags {
@@ -24,7 +24,7 @@ const NAME_HELP =
 
 /** Adds `ternmq tier`. The code of its commands is loaded when one runs. */
 export function addTierCommands(program: Command, environment: CliEnvironment): void {
-  const run = runnerOf(program, environment)
+  const run = commandRunnerOf(program, environment)
   const tier = program
     .command('tier')
     .helpGroup('Backups:')

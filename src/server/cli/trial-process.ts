@@ -9,13 +9,13 @@ import { relaunchArguments } from '../own-command.ts'
 import { type BrokerStarted, type BrokerState, READINESS_QUERY } from '../system/supervisor-messages.ts'
 
 /** How many trailing characters of a process's stderr are kept, to explain its exit. */
-const ERROR_CHARS = 1000
+const STDERR_TAIL_CHARS = 1000
 
 /** A server process that the capacity benchmark has started. Like a supervised broker, it stops with its parent. */
 export class TrialProcess implements TrialServer {
   readonly started: Promise<unknown>
   readonly #child: ChildProcess
-  readonly #waiting = new Set<(error: Error) => void>()
+  readonly #exitListeners = new Set<(error: Error) => void>()
   #exitError: Error | undefined
 
   constructor(folder: TrialFolder, command: 'namesrv' | 'broker', settings: Settings) {
@@ -32,7 +32,7 @@ export class TrialProcess implements TrialServer {
     folder.addWriter(this.#child)
     let errors = ''
     this.#child.stderr?.on('data', (chunk) => {
-      errors = (errors + chunk).slice(-ERROR_CHARS)
+      errors = (errors + chunk).slice(-STDERR_TAIL_CHARS)
     })
     this.#child.on('error', (error) => this.#fail(error))
     this.#child.on('close', (code, signal) =>
@@ -56,16 +56,16 @@ export class TrialProcess implements TrialServer {
       const onMessage = (message: BrokerState | BrokerStarted): void => {
         if (!isWanted(message)) return
         this.#child.off('message', onMessage)
-        this.#waiting.delete(reject)
+        this.#exitListeners.delete(reject)
         resolve(message)
       }
       this.#child.on('message', onMessage)
-      this.#waiting.add(reject)
+      this.#exitListeners.add(reject)
     })
   }
 
   #fail(error: Error): void {
     this.#exitError ??= error
-    for (const reject of this.#waiting) reject(error)
+    for (const reject of this.#exitListeners) reject(error)
   }
 }

@@ -178,8 +178,8 @@ export async function resolveAdvertised(
 }
 
 /**
- * Returns the broker's host in its own network. It never defaults to an interface address, which containers on two
- * machines often share. Raft members advertised on loopback share a machine, so they use `dLegerPeers`.
+ * Returns the host at which other brokers reach this one. It never defaults to an interface address, which containers
+ * on two machines often share. Raft members advertised on loopback use their `dLegerPeers` entry.
  */
 export function directHostOf(config: Config): string {
   const { bindAddress, brokerIP1, dLegerSelfId, enableDLegerCommitLog } = config

@@ -108,7 +108,7 @@ export function brokerSettingsOf(
       return config.timerMaxDelaySec
     },
     get timerRollWindowSec() {
-      // A timer message must be rewritten well before its log file expires.
+      // Limit the timer's roll window, so that a timer message is rewritten well before its log file expires.
       const longestSec = Math.floor((config.fileReservedTime * 3600 * 2) / 3)
       return Math.max(Math.min(config.timerRollWindowSlot, longestSec), ROLL_WINDOW_SEC_MIN)
     },
@@ -122,7 +122,7 @@ export function brokerSettingsOf(
     dedupWindowMs: config.dedupWindowMs,
     dedupKeysMax: config.dedupKeysMax,
     useServerSideResetOffset: config.useServerSideResetOffset,
-    // The pop settings have the same names as in `config`, so passing it keeps runtime changes visible.
+    // Pass `config` itself as the pop settings, which have the same names, so that runtime changes stay visible.
     pop: config,
     cold: config,
     regionId: config.regionId,
@@ -133,7 +133,7 @@ export function brokerSettingsOf(
 /** Pushes quota and permission settings to the broker, now and after each runtime change. */
 export function applyConfigChanges(config: LiveConfig, broker: Broker): void {
   config.onAccepted = ({ cleanFileForciblyEnable, quotas = '' }) => {
-    // An older TernMQ version could not read the stored value `auto`.
+    // Check the feature level, because an older TernMQ version could not read the stored value `auto`.
     if (cleanFileForciblyEnable === 'auto' && broker.store.features.state.levelMin < NO_FORCED_CLEAN_LEVEL)
       throw new MqError(
         'badSetting',
@@ -158,7 +158,7 @@ export function storeSettingsOf(
   const rootDir = config.storePathRootDir
   return {
     rootDir,
-    ...logPlaceOf(config),
+    ...commitLogDirsOf(config),
     commitLogFileBytes: config.mappedFileSizeCommitLog,
     // The size is rounded up to whole 20-byte entries, as in RocketMQ.
     consumeQueueFileBytes: Math.ceil(config.mappedFileSizeConsumeQueue / 20) * 20,
@@ -237,7 +237,7 @@ type LogFolderSettings = Pick<
  * Returns the commit log's writable and read-only folders, from comma-separated lists as in RocketMQ.
  * @throws MqError badSetting when no folder is writable
  */
-export function logPlaceOf(config: LogFolderSettings): LogDirs {
+export function commitLogDirsOf(config: LogFolderSettings): LogDirs {
   const readOnly = foldersOf(config, config.readOnlyCommitLogStorePaths)
   const { storePathCommitLog, storePathRootDir } = config
   const given = storePathCommitLog

@@ -42,7 +42,7 @@ export interface BrokerNameInputs {
 /** The host name, as a default for the name of a broker. */
 export interface HostNameDefault {
   readonly hostName: string
-  /** Whether a new store uses the host name as broker name. If false, only a store from RocketMQ does. */
+  /** Whether a new store uses the host name as broker name. If false, only a store written by RocketMQ does. */
   readonly isForNewStores: boolean
 }
 

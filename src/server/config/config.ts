@@ -38,7 +38,7 @@ export interface RawSettings {
   readonly environment: Readonly<Record<string, string>>
   readonly runTime: Readonly<Record<string, string>>
   readonly file: Readonly<Record<string, string>>
-  /** The raw text of file values that contain a backslash, which the properties format removes. */
+  /** The raw text of the settings file's values that contain a backslash, which parsing as properties removes. */
   readonly backslashes?: Readonly<Record<string, string>>
   /** `line:column` of the settings in the file, for errors. */
   readonly places?: Readonly<Record<string, string>>
@@ -212,7 +212,7 @@ function normalizeSecret(name: SettingName, text: string, { given, source, log }
   const plain = unquoted(text)
   const warn = (problem: string): void =>
     log?.warn({ name }, `${name} ${problem} (${describeSource(name, source, given)})`)
-  // JSON secrets are skipped, because parsing them reveals mistakes later.
+  // Skip the typo check for JSON secrets, because parsing them reveals mistakes later.
   if (!plain.startsWith('{')) {
     if (/\s#/.test(plain))
       warn('has a #. The text after it is a part of the secret: write comments on their own line')
@@ -257,7 +257,7 @@ function likelyFolderMistake(
   return `RocketMQ reads the file as ISO 8859-1 and has used the folder "${inJava}". Rename that folder`
 }
 
-/** Whether a suspicious path is used literally: if the user allows it, or if it exists and so may hold messages. */
+/** Whether a path that looks mistyped is used as written: if the user allows it, or it exists and may hold messages. */
 function isPathUsedLiterally(name: SettingName, text: string, { given, log }: TextSource): boolean {
   if (readSetting('acceptOddPaths', given).value) return true
   const { isThere = () => false } = given

@@ -1,7 +1,7 @@
 import type { Disk } from '../../base/host.ts'
 import { filesIn } from '../../store/files/file-folders.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
-import { logPlaceOf } from './broker-config.ts'
+import { commitLogDirsOf } from './broker-config.ts'
 import type { SettingSource } from './config.ts'
 import type { Config, SettingName } from './settings.ts'
 
@@ -26,7 +26,7 @@ export function windowsFileSizes(
 ): Partial<Config> {
   const names = Object.keys(WINDOWS_SIZES) as (keyof typeof WINDOWS_SIZES)[]
   if (names.some((name) => sources.get(name) !== 'default')) return {}
-  const sizes = allLogDirs(logPlaceOf(config)).flatMap((dir) =>
+  const sizes = allLogDirs(commitLogDirsOf(config)).flatMap((dir) =>
     filesIn(disk, dir).map((name) => disk.statSync(`${dir}/${name}`)?.sizeBytes),
   )
   return sizes.includes(config.mappedFileSizeCommitLog) ? {} : WINDOWS_SIZES

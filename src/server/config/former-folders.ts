@@ -3,10 +3,10 @@ import type { Disk } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
 import type { Config } from './settings.ts'
 
-/** Maps store paths left empty in YAML to the folder `null`, if it exists: earlier versions stored messages there. */
+/** Maps store paths left empty in YAML to a folder named `null`, if it exists, as earlier versions stored there. */
 export function formerNullFolders(disk: Disk, empty: readonly string[]): Record<string, string> {
   const names = ['storePathRootDir', 'storePathCommitLog'].filter((name) => empty.includes(name))
-  // The names are checked first, because a service may lack permission to read its working folder.
+  // Check for empty paths before the disk access, because a service may not be allowed to read its working folder.
   if (names.length === 0 || !disk.statSync('null')) return {}
   return Object.fromEntries(names.map((name) => [name, 'null']))
 }
@@ -27,7 +27,7 @@ export function isOneLogFolder(disk: Disk, { storePathCommitLog: text }: Config)
   )
 }
 
-/** Whether `storePathCommitLog` is a list of used folders, although `acceptOddPaths` allows commas in a name. */
+/** Whether `storePathCommitLog` is a comma-separated list of folders in use, rather than one name with commas. */
 export function areSeveralLogFolders(disk: Disk, { storePathCommitLog: text }: Config): boolean {
   if (!text.includes(',') || disk.statSync(text)) return false
   return text.split(',').some((name) => hasFiles(disk, name.trim()))

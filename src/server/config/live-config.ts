@@ -38,7 +38,7 @@ export class LiveConfig {
   readonly sources: ReadonlyMap<string, SettingSource>
   /** Called with the new values before a requested change. It can throw to refuse the change. */
   onRequest: (values: Partial<Config>) => void = () => undefined
-  /** Called after `onRequest` has accepted a change, before it is stored. It can still refuse. */
+  /** Called after `onRequest` has accepted a settings change, before it is stored. It can still throw to refuse it. */
   onAccepted: (values: Partial<Config>) => void = () => undefined
   /** Called for each setting that has changed. */
   onChange: (name: SettingName) => void = () => undefined
@@ -93,7 +93,7 @@ export class LiveConfig {
     this.#role?.onStoreLocked(disk)
   }
 
-  /** The role according to the settings, ignoring any `changeRole`. */
+  /** The broker's master or slave role according to the settings, ignoring changes at run time. */
   get givenRole(): Role {
     return this.#role?.configured ?? this.values
   }
@@ -133,7 +133,7 @@ export class LiveConfig {
     return isSettingName(name, this.table) && !settingOf(name, this.table).isSecret
   }
 
-  /** Returns `properties` for admin tools, plus unknown keys set at run time and a list of all ignored keys. */
+  /** Returns the settings for admin tools, plus unknown keys set at run time and a list of all ignored keys. */
   propertiesForTools(): Record<string, string> {
     const properties = this.properties()
     const unused = [...Object.entries(properties), ...this.#ignoredKeys].filter(

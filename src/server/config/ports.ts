@@ -19,8 +19,8 @@ export const otherListeners: readonly ListenerSpec[] = protocols
   .map(({ listener }) => listener)
 
 /**
- * Returns derived port defaults. A protocol listed in `protocols` gets its usual port, and an optional port becomes
- * required once set. With `listenPort` 0 or `areFree`, both kinds default to any free port.
+ * Returns the defaults of port settings. A protocol listed in `protocols` gets its usual port, or any free port with
+ * `listenPort` 0 or `areFree`. An optional port becomes required once it is set.
  */
 export function portDefaultsOf(
   list: readonly Protocol[],

@@ -26,7 +26,7 @@ export function addQuotaSection(
     local: () => (isChanged() ? { text: config.values.quotas } : undefined),
     apply,
   })
-  // Quotas are reapplied here, because slaves do not replicate settings and a flag overrides saved ones at startup.
+  // Reapply the catalogue's quotas, as slaves do not replicate settings and a flag overrides saved ones at startup.
   const follow = (): void => {
     try {
       apply()

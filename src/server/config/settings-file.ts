@@ -9,7 +9,7 @@ import { currentNameOf, withCurrentNames } from './unsupported-settings.ts'
 /** A parsed settings file, with its values as text by setting name. */
 export interface SettingsFile {
   readonly texts: Readonly<Record<string, string>>
-  /** The raw text of values that contain a backslash, which the properties format removes. */
+  /** The raw text of the values that contain a backslash, which parsing as properties removes. */
   readonly backslashes: Readonly<Record<string, string>>
   /** Keys in a YAML file that have no value. They count as not set. */
   readonly empty: readonly string[]
@@ -130,7 +130,7 @@ function propertyTextOf(name: string, value: YamlValue): string {
       .map((item) => item.given?.uncheckedText() ?? '')
       .join(separator)
   // YAML parses unquoted JSON as a table, so it is turned back into JSON text.
-  if (value.kind === 'table' && JSON_SECRETS.includes(name)) return JSON.stringify(value.plain())
+  if (value.kind === 'table' && JSON_SECRETS.includes(name)) return JSON.stringify(value.toPlainValue())
   if (setting?.form === 'true|false') return String(value.flag())
   return setting?.form === '<n>' ? value.numberText() : value.uncheckedText()
 }

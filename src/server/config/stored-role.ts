@@ -9,7 +9,7 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 /** A role that an operator gave to the running broker. */
 interface StoredRole {
   readonly role: Role
-  /** The role in the settings at the time of the change. */
+  /** The role that the settings gave when the operator changed it. An edit of the settings ends the override. */
   readonly insteadOf: Role
   /** Wall clock time of the change, in ms since 1970. */
   readonly changedMs: number
@@ -20,7 +20,7 @@ export const ROLE_FILE = new StateFile<StoredRole>('ternmq/role.json', {
   detectedBy: 'twin',
   repairedFrom: 'twin',
   mayBeDeleted: true,
-  codec: { encode: jsonLine, decode },
+  codec: { encode: jsonLine, decode: decodeStoredRole },
 })
 
 /**
@@ -52,7 +52,7 @@ export class BrokerRole {
         `brokerRole is ${given.brokerRole}, as in the settings: they were edited after ternmq broker promote had changed the role on ${changed}`,
       )
     else {
-      // Shards share their settings, so an edit would change the role of every shard.
+      // Give a shard different advice, because editing the shared settings would change the role of every shard.
       const advice = isShardFolder(rootDir)
         ? 'Leave them as they are, because they are those of all shards'
         : `If it shall stay so, set ${roleSettingsText(stored.role)} there too`
@@ -68,7 +68,7 @@ export class BrokerRole {
     return this.#current
   }
 
-  /** The role according to the settings. */
+  /** The broker's master or slave role according to the settings. */
   get configured(): Role {
     return this.#configured
   }
@@ -113,7 +113,7 @@ function isSameRole(one: Role, other: Role): boolean {
   return one.brokerRole === other.brokerRole && (!isSlave || one.brokerId === other.brokerId)
 }
 
-function decode(content: Buffer): StoredRole {
+function decodeStoredRole(content: Buffer): StoredRole {
   const fields = JsonFields.ofBody(content, 'role of the broker')
   return {
     role: readRole(fields.object('role')),

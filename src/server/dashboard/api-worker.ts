@@ -22,7 +22,7 @@ const schemas = schemaLoaderOf(schemasFile, host.clock)
 
 interface ActiveCall {
   readonly stop: AbortController
-  /** The callbacks of the writes that the HTTP connection has not yet confirmed, oldest first. */
+  /** The callbacks of the response writes that the HTTP connection has not yet confirmed, oldest first. */
   readonly unsent: ((() => void) | undefined)[]
 }
 

@@ -11,7 +11,7 @@ const IDLE_MS = 60_000
 /** The limit on cached clients, each of which connects to every broker. */
 const CACHED_CLIENTS_MAX = 16
 
-/** The user that a client acts for. Without `address`, the process acts for itself. */
+/** The user that a cluster client acts for. Without `address`, the process acts for itself. */
 export type ClientUser = Omit<Caller, 'address'> & { readonly address?: string }
 
 /** The anonymous user for the process's own cluster queries, which never use credentials from the environment. */

@@ -6,8 +6,8 @@ import type { System } from '../system/system.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
 /**
- * Returns how the dashboard connects to the cluster: with TLS if `tlsEnable` is set, like the broker. Otherwise
- * processes of the same `ternmq start` accept its plain connections by a shared secret, even if they enforce TLS.
+ * Returns how the dashboard connects to the cluster: with TLS if `tlsEnable` is set, like the broker. Otherwise it uses
+ * a shared secret, with which processes of the same `ternmq start` accept it even if they enforce TLS.
  */
 export function clusterAccessOf(system: System, siblings: Siblings, caller?: Caller): ClusterAccess {
   const { client, server } = system.tls ?? {}

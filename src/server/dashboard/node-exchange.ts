@@ -28,7 +28,7 @@ export function exchangeOf(request: IncomingMessage, response: ServerResponse): 
   return {
     ...webRequestOf(request),
     closed: new Promise((resolve) => {
-      // A response queued behind another one gets no close event, so the socket is watched too.
+      // Watch the socket too, because a pipelined response that waits behind another one gets no close event.
       const onClose = (): void => {
         socket.off('close', onClose)
         resolve()

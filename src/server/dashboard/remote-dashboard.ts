@@ -81,7 +81,7 @@ async function respond(
   else if (path === '/readyz')
     await logins.needsLogin().then(
       () => sendJson(exchange, 200, { status: 'ready' }),
-      // This route needs no login, so its response reveals no addresses.
+      // Give no details in this response, because the route needs no login and must not reveal addresses.
       () => sendJson(exchange, 503, { status: 'not ready', reason: 'no NameServer responds' }),
     )
   else

@@ -26,12 +26,12 @@ export type ToWorker =
       readonly request: ApiRequest
       readonly access: ClusterAccess
     }
-  /** The HTTP connection has accepted the oldest unconfirmed `write`. */
+  /** Tells the worker that the HTTP connection has accepted its oldest unconfirmed response chunk. */
   | { readonly type: 'sent'; readonly id: number }
   | { readonly type: 'abort'; readonly id: number; readonly kind: HttpErrorKind; readonly message: string }
   | { readonly type: 'forget'; readonly owner: string }
 
-/** A message from the dashboard worker: a `Reply` method call, or the command's state. `done` comes last. */
+/** A message from the dashboard worker: a part of the HTTP response, or the command's state. `done` comes last. */
 export type FromWorker = { readonly id: number } & (
   | { readonly type: 'head'; readonly statusCode: number; readonly headers: Headers }
   | { readonly type: 'write'; readonly bytes: Uint8Array }

@@ -10,7 +10,7 @@ import type { ClusterAccess, FromWorker, ToWorker, WorkerStart } from './worker-
 /** The worker thread is stopped after this time without calls, to free its memory. */
 const IDLE_MS = 60_000
 
-const LIMITS = { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 16 }
+const WORKER_RESOURCE_LIMITS = { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 16 }
 
 type CallControl = Parameters<CallRunner['run']>[2]
 
@@ -97,7 +97,12 @@ export class WorkerRunner implements CallRunner {
     const { file, log, schemasFile, version } = this.#parts
     const workerData: WorkerStart = { schemasFile, version }
     // The worker gets no environment variables, because they can contain the server's secrets.
-    const worker = new Worker(file, { resourceLimits: LIMITS, workerData, env: {}, execArgv: [] })
+    const worker = new Worker(file, {
+      resourceLimits: WORKER_RESOURCE_LIMITS,
+      workerData,
+      env: {},
+      execArgv: [],
+    })
     const onLost = (reason: string): void => {
       if (this.#worker !== worker) return
       log.error({ error: reason }, 'the worker of the dashboard has failed. The next call starts a new one')

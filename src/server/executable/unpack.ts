@@ -38,7 +38,7 @@ export function unpack({ content, files }: Archive, folder: string): void {
     try {
       replaceFileAtomically(path, bytes)
     } catch (error) {
-      // Windows cannot replace a file that a concurrent start has written and opened
+      // Accept an intact file, because Windows cannot replace one that a concurrent start has written and opened.
       if (!isIntact(path, sizeBytes, crc)) throw error
     }
   }

@@ -10,14 +10,14 @@ import {
   metricsChunks,
 } from '../../monitoring/metrics-page.ts'
 import type { ScrapeResponses } from '../../monitoring/scrape-responses.ts'
-import { loadProblem, syncProblem } from '../../monitoring/sync-problem.ts'
+import { queueLoadingProblem, syncProblem } from '../../monitoring/sync-problem.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 
 /** The process state that the HTTP routes report: metrics, readiness and the dashboard. */
 export interface HttpRouteState extends MetricsSource {
   /** Returns why this broker is not ready for clients, or undefined if it is ready. */
   problem(): Promise<string | undefined>
-  /** Undefined if the dashboard is turned off. */
+  /** The dashboard's request handler. Undefined if the dashboard is turned off. */
   readonly dashboard?: ServedDashboard | undefined
 }
 
@@ -47,7 +47,7 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
         response,
         (await serving.problem()) ??
           syncProblem(serving.broker?.replication?.status()) ??
-          loadProblem(serving.broker),
+          queueLoadingProblem(serving.broker),
       ),
   ],
   ['/metrics', sendMetrics],

@@ -64,7 +64,7 @@ function reportIdentity(report: Report, { sources, values }: LiveConfig): void {
 async function checkUsers(examination: InstallationCheck, { sources, values }: LiveConfig): Promise<void> {
   const { file, report } = examination
   const { aclEnable, authenticationEnabled } = values
-  // RocketMQ keeps plain_acl.yml in its conf folder, usually beside the settings file.
+  // Look beside the settings file, because RocketMQ keeps plain_acl.yml in the same conf folder.
   const beside = join(dirname(file), 'plain_acl.yml')
   const { disk } = examination.hostFor(() => undefined)
   const isBeside =

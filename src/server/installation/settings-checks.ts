@@ -38,7 +38,7 @@ const ignoredSettingEffects: Readonly<Record<string, string>> = {
   allAckInSyncStateSet: 'inSyncReplicas decides how many brokers a send waits for',
 }
 
-/** @returns whether the file is for a program that TernMQ does not have, which is then reported */
+/** Reports a settings file of a RocketMQ program that TernMQ does not have, and returns whether it is one. */
 export function isForUnsupportedProgram(
   { file, report }: InstallationCheck,
   { texts }: SettingsFile,
@@ -88,7 +88,7 @@ export async function checkSettings(
     .map(({ listener }) => written.texts[listener.addressSetting ?? ''])
   const flags = {
     ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
-    // This avoids an error here; the network check reports the missing bindAddress.
+    // Avoid an error about a missing bindAddress here, because the network check reports it.
     ...(bindAddress === undefined &&
       proxyProtocolAddresses === undefined &&
       [brokerIP1, ...addresses.map((each = '') => each.replace(/^\[|\]?:\d+$/g, ''))].some(

@@ -10,7 +10,7 @@ import { refuseForeignLog } from '../../store/recovery/foreign-log.ts'
 import { OfflineSegments } from '../../store/segments/offline-segments.ts'
 import { StoreInspector } from '../../store/store-inspector.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
-import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
+import { commitLogDirsOf, storeSettingsOf } from '../config/broker-config.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type Config, settings } from '../config/settings.ts'
@@ -54,7 +54,7 @@ async function checkFiles(
   const { storePathRootDir: rootDir } = values
   const [lock, format] = dir === '' ? ['lock', 'format'] : [`lock of ${dir}`, `format of ${dir}`]
   const waiting = examination.hostFor(notify)
-  const [commitLogDir, ...moreLogDirs] = allLogDirs(logPlaceOf(values))
+  const [commitLogDir, ...moreLogDirs] = allLogDirs(commitLogDirsOf(values))
   const isFree = await examination.attempt(
     lock,
     () => LockedDisk.checkUnlocked(waiting.disk, { rootDir, commitLogDir, moreLogDirs }, waiting.log),

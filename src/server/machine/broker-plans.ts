@@ -66,7 +66,7 @@ export function brokerPlans(
           ...rankedPortsOf(settings[index] ?? {}),
         },
         siblingPorts,
-        // The oldest broker inherits the ports of removed ones, so that adding a broker does not move them.
+        // The oldest broker also opens the client ports of removed brokers, so that adding a broker does not move them.
         morePorts: index === 0 ? orphanedPortsOf(config, { isSpanning, members }) : {},
         laterPorts: later[index] ?? {},
       },
@@ -120,7 +120,7 @@ function raftSettings(member: MachineMember): SettingTexts {
     dLegerPeers: peers,
     dLegerSelfId: name,
     ...(copyBytesPerSecond > 0 && { raftCopyBytesPerSecond: String(copyBytesPerSecond) }),
-    // These replicas all stop together, so lingering to forward requests would be useless.
+    // Skip the drain delay: these replicas all stop together, so there is no leader to forward requests to.
     ...(isReplica(member) && { raftLingerMs: '0' }),
   }
 }

@@ -26,7 +26,7 @@ const READINESS_TIMEOUT_MS = 1000
 
 export interface BrokerProcessParts {
   readonly line: CommandLine
-  /** Returns additional environment variables. */
+  /** Returns additional environment variables for the broker process. */
   readonly variables: () => Readonly<Record<string, string>>
   readonly clock: Clock
   readonly log: Logger

@@ -10,7 +10,7 @@ export interface BrokerCounts {
   readonly replicas: number | undefined
 }
 
-/** Returns the brokers that the command line asks for, by shard and then replica. Replicas have no `peers` yet. */
+/** Returns the brokers that the command line asks for, by shard and then replica. Their Raft `peers` are empty. */
 export function commandLineMembers(config: Config, { replicas, shards }: BrokerCounts): MachineMember[] {
   return Array.from({ length: shards ?? 1 }).flatMap((_, shard) => {
     const single = shardMemberOf(config, shards === undefined ? undefined : shard)

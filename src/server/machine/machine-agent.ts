@@ -12,7 +12,7 @@ const RETRY_MS = 1000
 
 /** Runs a machine's brokers, as processes or in a simulation. */
 export interface MemberRunner {
-  /** Starts missing brokers without waiting for them, and sends changed peers and copy rates to the running ones. */
+  /** Starts missing brokers without waiting, and sends changed Raft peers and copy rate limits to the running ones. */
   run(state: MachineState): void | Promise<void>
   /** Stops a broker. Resolves when it has closed its store, or if it is not running. */
   remove(member: MachineMember): Promise<void>
@@ -41,7 +41,7 @@ export class MachineAgent {
   /** Why the machine cannot apply its catalogue entry; otherwise empty. */
   problem = ''
   readonly #parts: MachineAgentParts
-  /** The brokers in `state.leaving` that this process has already stopped. */
+  /** The brokers removed from this machine that this process has already stopped. */
   readonly #stoppedMembers = new WeakSet<MachineMember>()
   readonly #startRevision: number | undefined
   #hasSeenEntry = false
@@ -113,7 +113,7 @@ export class MachineAgent {
     }
   }
 
-  /** Returns the edit that updates this machine's catalogue entry, if any. A removed entry returns only on restart. */
+  /** Returns the edit that updates this machine's catalogue entry, if any. Only a restart recreates a removed entry. */
   #entryUpdate(log: EntryLog): CatalogueEdit<void> | undefined {
     const { runner, site } = this.#parts
     const key = this.state.name

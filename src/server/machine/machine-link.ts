@@ -10,7 +10,7 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { System } from '../system/system.ts'
 import type { MachineCatalogue } from './machine-agent.ts'
 
-/** A machine's connection to the catalogue. The keeper lists the machine as live, but changes do not wait for it. */
+/** A machine's connection to the catalogue. The keeper tracks its liveness, but changes do not wait for the machine. */
 export class MachineLink implements MachineCatalogue {
   readonly #name: string
   readonly #clusterName: string

@@ -7,7 +7,7 @@ import { MACHINE_FILE } from '../config/server-files.ts'
 export interface MachineMember extends Assignment {
   /** The store's subfolder, such as `shard-1` or `shard-1/replica-0`. Empty for the supervisor's own broker. */
   readonly folder: string
-  /** The broker's offset for consecutive protocol ports. Unless `isSpanning`, only the first group has such ports. */
+  /** The number that this broker adds to each protocol's base port. Without `isSpanning`, only the first group does. */
   readonly rank: number
 }
 
@@ -23,16 +23,16 @@ export interface MachineState {
   readonly formerFolders: readonly string[]
   /** Whether the catalogue has added or removed a broker here. Until then, the command line decides which ones run. */
   readonly isManaged: boolean
-  /** Whether the store was empty at the first start. */
+  /** Whether the store was empty at the machine's first start. */
   readonly wasBlank: boolean
-  /** Whether all broker groups open consecutive protocol ports. Older setups may expose only the first group's. */
+  /** Whether the brokers of all groups open their own protocol ports. In older setups, only the first group does. */
   readonly isSpanning: boolean
   /** The highest `--replicas` value used so far; 0 if it was never given. */
   readonly replicas: number
   /** The `dLegerPeers` setting at the last start; `givenAddress` is this machine's entry in it. Both can be empty. */
   readonly givenPeers: string
   readonly givenAddress: string
-  /** The keeper group: it creates the catalogue, which brokers with empty stores then join. Can be empty. */
+  /** The name of the keeper group, which creates the catalogue that brokers with empty stores join. Can be empty. */
   readonly keeper: string
   /** The last applied revision of this machine's catalogue entry, with the keys of the brokers it listed. */
   readonly seen: { readonly clusterId: string; readonly revision: number; readonly keys: readonly string[] }

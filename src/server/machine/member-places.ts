@@ -10,7 +10,7 @@ export function isReplica({ folder }: MachineMember): boolean {
 }
 
 /**
- * Assigns folders and port ranks to new brokers. Only empty folders are used, so no old store is reopened.
+ * Assigns folders and port offsets to new brokers. Only empty folders are used, so no old store is reopened.
  * @returns the existing brokers and the new ones
  */
 export function withNewMembers(
@@ -32,14 +32,14 @@ export function withNewMembers(
     const folder = sibling
       ? freeFolder(sibling.folder.replace(/\d+$/, ''), 0)
       : freeFolder('shard-', Math.min(slot, 1)) + (isAlone ? '' : '/replica-0')
-    // New brokers avoid rank 0, because a remaining broker inherits those ports.
+    // New brokers avoid the port offset 0, because a remaining broker inherits those ports.
     const rank = isSpanning ? freeRank(all, Math.min(all.length, 1)) : freeRank(all.filter(isOfFirstGroup), 0)
     all.push({ ...assignment, folder, rank, problem: '' })
   }
   return all
 }
 
-/** Gives every broker a distinct port rank. The first group keeps its ranks, and so its ports. */
+/** Gives every broker a distinct port offset (`rank`). The first broker group keeps its offsets, and so its ports. */
 export function withDistinctRanks(members: readonly MachineMember[]): MachineMember[] {
   const ranked = members.filter(isOfFirstGroup)
   return members.map((member) => {

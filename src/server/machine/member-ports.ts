@@ -50,7 +50,7 @@ export class MemberPorts {
   }
 
   /**
-   * Picks client ports by slot, if `listenPort` is 0 and local processes must know them in advance to skip TLS.
+   * Picks each broker's client port in advance if `listenPort` is 0, as local processes skip TLS only for known ports.
    * @throws MqError portTaken
    */
   async listenPorts(members: readonly MachineMember[]): Promise<ReadonlyMap<number, number>> {

@@ -25,7 +25,7 @@ export function withLocalPeers(
   })
 }
 
-/** Returns a member's `dLegerPeers` from the catalogue: current and assigned members. Unchanged for a new group. */
+/** Returns a member's `dLegerPeers` from the catalogue's current and assigned members. Unchanged for a new group. */
 export function peersFromCatalogue(
   { group, name, peers }: MachineMember,
   log: EntryLog,

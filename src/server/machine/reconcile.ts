@@ -81,7 +81,7 @@ export function reconcileWithCatalogue(
 }
 
 /**
- * Returns the member keys to compare the catalogue entry with, to find added and removed brokers.
+ * Returns the broker keys last seen in the machine's catalogue entry, to find added and removed brokers.
  * @returns undefined if the entry is stale or from another catalogue. The machine then overwrites it
  */
 function baselineKeys(

@@ -36,7 +36,7 @@ interface RunningMachineParts {
   readonly config: LiveConfig
   readonly line: CommandLine
   readonly options: StartOptions
-  /** Returns this process's own servers. Not called before `start`. */
+  /** Returns this process's own servers. It is not called before the machine has started. */
   readonly servers: () => ProcessServers
 }
 
@@ -114,7 +114,7 @@ export class RunningMachine implements MemberRunner {
     const plans = await this.#updatePlans()
     this.#hasStarted = true
     this.#agent?.scheduleSync()
-    // A managed machine tolerates a failing broker: removing it takes a cluster operation, which needs the others.
+    // With a catalogue, start even if a broker fails: removing it takes a cluster operation, which needs the others.
     await (this.#state.isManaged ? this.supervisor.run(plans) : this.supervisor.start(plans))
   }
 
@@ -178,7 +178,7 @@ export class RunningMachine implements MemberRunner {
   async run(state: MachineState): Promise<void> {
     this.#state = state
     if (this.#hasStarted) void this.supervisor.run(await this.#updatePlans())
-    await this.#markNamesrv()
+    await this.#linkNamesrvToCatalogue()
   }
 
   async remove(member: MachineMember): Promise<void> {
@@ -204,7 +204,7 @@ export class RunningMachine implements MemberRunner {
   }
 
   /** Tells the local NameServer to load its users from the catalogue, since the keeper may not know this NameServer. */
-  async #markNamesrv(): Promise<void> {
+  async #linkNamesrvToCatalogue(): Promise<void> {
     const kv = this.#parts.servers().system.namesrv?.nameServer.kv
     const [cluster, { clusterId }] = [this.#config.brokerClusterName, this.#state.seen]
     if (clusterId !== '' && kv?.get(CATALOGUE_NAMESPACE, cluster) === undefined)

@@ -33,7 +33,7 @@ export function orphanedPortsOf(
   return Object.fromEntries(entries)
 }
 
-/** Picks the port settings that depend on a broker's `rank`. These can be sent to a running broker. */
+/** Picks the port settings that depend on a broker's port offset (`rank`). A running broker can apply them. */
 export function rankedPortsOf(settings: SettingTexts): Record<string, number | string> {
   const values: Record<string, number | string> = {}
   for (const listener of otherListeners) {
@@ -108,7 +108,7 @@ function crossesGroups(listener: ListenerSpec): boolean {
   return protocols.some((each) => each.listener === listener && each.crossesGroups)
 }
 
-/** Returns a broker's port offset for a listener, or undefined for no port. Slot 0 serves cross-group protocols. */
+/** Returns a broker's port offset for a listener, or undefined for no port. Cross-group protocols use port slot 0. */
 function portOffsetOf(
   listener: ListenerSpec,
   member: MachineMember,
@@ -136,7 +136,7 @@ function consecutivePort(listener: ListenerSpec, config: Config, distance: numbe
   }
 }
 
-/** Returns the settings of a port that every broker has. After slot 0, it is at a fixed offset from `listenPort`. */
+/** Returns the settings of a port that every broker has. Brokers after the first derive it from their `listenPort`. */
 function portOfEachBroker(listener: ListenerSpec, config: Config, slot: number): SettingTexts {
   const { advertisedAddress, listenPort } = config
   const { address, mode, port } = listenerValues(listener, config)

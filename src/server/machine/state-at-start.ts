@@ -34,7 +34,7 @@ interface StartContext {
 export function stateAtStart(start: StartContext, saved: MachineState | undefined): MachineState {
   const { config, options } = start
   const known = saved ?? initialState(start)
-  // The name is fixed once recorded, because the catalogue identifies the machine by it.
+  // Keep the machine's name once a catalogue has recorded it, because the catalogue identifies the machine by it.
   const state = { ...known, name: (known.seen.clusterId === '' && config.machineName) || known.name }
   const getsShards = options.shards !== undefined && state.members.some(isInProcess)
   if (state.isManaged || options.joins || getsShards) return resumeManagedState(start, state)
@@ -79,7 +79,7 @@ function initialState({ config, host, options }: StartContext): MachineState {
       leaving: [],
       formerFolders: [],
       isManaged: false,
-      // New shards create a catalogue at the newest feature level. Other machines learn the level from their catalogue.
+      // New shards get the newest feature level, where all groups open protocol ports. Others ask their catalogue.
       isSpanning: wasBlank && options.shards !== undefined,
       replicas: 0,
     },
@@ -137,7 +137,7 @@ function resumeManagedState(start: StartContext, state: MachineState): MachineSt
   const isNew = ({ group, traits }: MachineMember): boolean =>
     !traits.isFirst && !state.knownGroups.includes(group) && kept.every((each) => each.group !== group)
   const groups = commandLineMembers(config, { shards, replicas: replicas || undefined }).filter(isNew)
-  const added = assignFreeSlots([...groups, ...moreReplicas(state, replicas)], kept)
+  const added = assignFreeSlots([...groups, ...addedReplicasOf(state, replicas)], kept)
   const given = configuredPeersOf(config)
   warnOfIgnoredCounts(start, state)
   return {
@@ -166,7 +166,7 @@ function warnOfIgnoredCounts(
     )
 }
 
-/** Applies the settings to a saved broker: fully to the in-process one, and only edited Raft peers to shards. */
+/** Applies the current settings to a saved broker: all to the in-process one, but to shards only edited Raft peers. */
 function withSettings(member: MachineMember, state: MachineState, config: Config): MachineMember {
   const shards = isInProcess(member) ? undefined : member.slot + 1
   const given = commandLineMembers(config, { shards, replicas: undefined }).at(-1)
@@ -175,7 +175,7 @@ function withSettings(member: MachineMember, state: MachineState, config: Config
   return { ...member, peers: withSavedPeers(given, state, config).peers }
 }
 
-function moreReplicas({ members, replicas }: MachineState, count: number): MachineMember[] {
+function addedReplicasOf({ members, replicas }: MachineState, count: number): MachineMember[] {
   const groups = new Map(members.filter(isReplica).map((member) => [member.group, member]))
   return [...groups.values()].flatMap((member) => {
     const numbers = [...member.peers.matchAll(/(?:^|;)\D(\d+)-/g)].map(([, digits]) => Number(digits))
@@ -195,7 +195,7 @@ function assignFreeSlots(
   const members = [...present]
   for (const member of added) {
     const holder = members.find(({ slot }) => slot === member.slot)
-    // A Raft member cannot move to a free slot, because other machines derive its port from dLegerPeers.
+    // A Raft member cannot move to another port slot, because other machines derive its port from dLegerPeers.
     if (holder && member.name !== '' && !isReplica(member))
       throw badSettingError(
         `--shards would add ${member.group} on the ports of ${holder.group}: start as before, and run ternmq cluster add-group`,

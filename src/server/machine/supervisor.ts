@@ -12,7 +12,7 @@ export class Supervisor {
   readonly #parts: BrokerProcessParts
   /** The child processes, by `BrokerPlan.key`. */
   readonly #brokers = new Map<string, BrokerProcess>()
-  readonly #leaving = new Set<BrokerProcess>()
+  readonly #stoppingBrokers = new Set<BrokerProcess>()
   #isStopping = false
 
   constructor(parts: BrokerProcessParts) {
@@ -77,9 +77,9 @@ export class Supervisor {
     const broker = this.#brokers.get(key)
     if (!broker) return
     this.#brokers.delete(key)
-    this.#leaving.add(broker)
+    this.#stoppingBrokers.add(broker)
     await broker.stop()
-    this.#leaving.delete(broker)
+    this.#stoppingBrokers.delete(broker)
   }
 
   /**
@@ -109,7 +109,7 @@ export class Supervisor {
   /** Stops all brokers cleanly. */
   async stop(): Promise<void> {
     this.#isStopping = true
-    await Promise.all([...this.#brokers.values(), ...this.#leaving].map((broker) => broker.stop()))
+    await Promise.all([...this.#brokers.values(), ...this.#stoppingBrokers].map((broker) => broker.stop()))
   }
 
   #queryStates(): Promise<(BrokerState & { readonly plan: BrokerPlan })[]> {

@@ -55,7 +55,7 @@ export async function serveHttp(serving: McpContext, flags: HttpFlags, settings:
   })
 }
 
-interface Handled extends AdmittedRequest {
+interface McpHttpRequest extends AdmittedRequest {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   /** Aborted when the connection has closed. */
@@ -65,7 +65,7 @@ interface Handled extends AdmittedRequest {
 /** Passes an admitted HTTP request to the MCP SDK. */
 async function handleMcpRequest(
   { tools, use }: McpContext,
-  { caller, message, request, response, signal }: Handled,
+  { caller, message, request, response, signal }: McpHttpRequest,
 ): Promise<void> {
   const asCaller: Caller = {
     user: caller.credentials?.accessKey,

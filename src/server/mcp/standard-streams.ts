@@ -21,7 +21,7 @@ export async function serveStandardStreams(serving: McpContext, settings: McpSet
       ),
   })
   await new Promise((resolve) => {
-    // A pause counts as the end: the SDK pauses the input when it gives up, as after an oversized message.
+    // Treat a pause as the end of input: the SDK pauses it when it gives up, as after an oversized message.
     for (const event of ['end', 'close', 'pause']) process.stdin.once(event, resolve)
     signal.addEventListener('abort', resolve)
   })
@@ -29,7 +29,7 @@ export async function serveStandardStreams(serving: McpContext, settings: McpSet
   process.stdin.destroy()
 }
 
-/** Returns the caller with the environment's credentials. It connects on demand, so the cluster may start later. */
+/** Returns the MCP caller with the environment's credentials. It connects on demand, so the cluster may start later. */
 function environmentCaller({ signal, use }: McpContext, { namesrv, security }: McpSettings): Caller {
   const { accessKey, secretKey, tls } = security
   const credentials = accessKey && secretKey ? { accessKey, secretKey } : undefined

@@ -20,9 +20,9 @@ interface BrokerSetupParts {
   /** Distinguishes this broker process from all others. */
   readonly startId: string
   readonly namesrvAddrs: readonly string[]
-  /** Undefined if the process does not check for alerts. */
+  /** The alert checker. Undefined if the process does not check for alerts. */
   readonly alerting: Alerting | undefined
-  /** Undefined if the process records no history. */
+  /** The recorder of the metrics history. Undefined if the process records none. */
   readonly trends: Trends | undefined
   /** Creates the tiered storage feature. Undefined if no bucket is configured. */
   readonly tier: FeatureFactory | undefined

@@ -9,7 +9,7 @@ import { securityFiles } from '../../security/security-files.ts'
 import { storeFiles } from '../../store/store-files.ts'
 import { serverFiles } from '../config/server-files.ts'
 
-/** Lists all files of a store. Static imports keep a file's backup policy independent of which code is loaded. */
+/** Lists all kinds of store files. They are imported statically, so backups do not depend on which code is loaded. */
 export function fileCatalogueOf(modules: readonly Pick<Module, 'features'>[]): FileCatalogue {
   return new FileCatalogue([
     ...[storeFiles, replicationFiles, brokerFiles, clusterFiles].flat(),

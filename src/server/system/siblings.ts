@@ -1,7 +1,7 @@
 import type { Random, Siblings } from '../../base/host.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 
-/** The environment variable that passes the shared secret to child brokers. Other users could see a flag. */
+/** The environment variable that passes the shared secret to child brokers. A flag would be visible to other users. */
 const SIBLINGS_VARIABLE = 'SIBLINGS_OF_TERNMQ'
 
 /** Returns the environment variables that pass the shared secret and ports to a supervisor's child brokers. */

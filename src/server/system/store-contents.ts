@@ -2,13 +2,13 @@ import type { Disk } from '../../base/host.ts'
 import { isMemberStore, replicasIn } from '../../replication/replica-folder.ts'
 import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
 import { hasMessageFiles } from '../../store/message-files.ts'
-import { logPlaceOf } from '../config/broker-config.ts'
+import { commitLogDirsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 import { withStoreOf } from './store-places.ts'
 
 /** Whether a store has a log, queues or segments. */
 export function holdsMessages(disk: Disk, config: Config): boolean {
-  return hasMessageFiles(disk, { rootDir: config.storePathRootDir, ...logPlaceOf(config) })
+  return hasMessageFiles(disk, { rootDir: config.storePathRootDir, ...commitLogDirsOf(config) })
 }
 
 /** Whether a store holds messages or the state of a Raft group. */

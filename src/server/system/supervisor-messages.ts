@@ -13,9 +13,9 @@ export interface BrokerUpdate {
   readonly settings: Partial<Config>
   /** The ports of the processes under this supervisor, which need no TLS among each other. */
   readonly siblingPorts: readonly number[]
-  /** Ports to take over from a broker that has left this machine, by `portSetting`. */
+  /** Client ports to take over from a broker that has left this machine, by the name of their setting. */
   readonly morePorts: Readonly<Record<string, readonly NamedPort[]>>
-  /** The port settings that take effect once the catalogue reaches the feature level `SPANNING_LEVEL`. */
+  /** The port settings that take effect once the catalogue's feature level lets every group serve all protocols. */
   readonly laterPorts: Readonly<Record<string, number | string>>
 }
 

@@ -35,7 +35,7 @@ import { allLogDirs, undurableBytesOf } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { type MemoryBudget, memoryLimitsOf } from '../../transport/memory-budget.ts'
 import { localHostOf } from '../config/addresses.ts'
-import { logPlaceOf } from '../config/broker-config.ts'
+import { commitLogDirsOf } from '../config/broker-config.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { descriptorBudgetOf } from '../config/open-files.ts'
@@ -57,7 +57,7 @@ export interface SystemOptions {
   readonly hasBroker: boolean
   /** Whether this process runs a broker itself or as child processes. Default: `hasBroker`. */
   readonly hasOwnBrokers?: boolean
-  /** Whether other machines' brokers may not know this NameServer yet, so it is queried last. Default: false. */
+  /** Whether other machines' brokers may not know this NameServer yet, so that it is asked last. Default: false. */
   readonly isNamesrvNew?: boolean | undefined
   /** Whether optional ports are opened even if they are not configured. Default: false, as in tests. */
   readonly hasDefaultPorts?: boolean
@@ -98,7 +98,7 @@ export class System {
   #trends: LazyTrends | undefined
   #tierFactory: FeatureFactory | undefined
   #runningBroker: RunningBroker | undefined
-  /** The broker as a Raft member. Set instead of `#runningBroker` in a Raft group. */
+  /** The running broker if it is a Raft member. Otherwise `#runningBroker` is set. */
   #raftMember: RunningMember | undefined
   /** The broker restart in progress, if any. */
   #restarting: Promise<void> | undefined
@@ -192,7 +192,7 @@ export class System {
     return this.userProblem ? undefined : this.#auth?.users
   }
 
-  /** Why the NameServer and the dashboard refuse all users. */
+  /** Why the NameServer and the dashboard currently refuse all logins. Undefined if they do not. */
   get userProblem(): string | undefined {
     return this.#userGate?.isWaiting ? 'the NameServer waits for the users of the catalogue' : undefined
   }
@@ -234,7 +234,7 @@ export class System {
     return !this.clearance.isCleared || isRegistering || this.listeners?.holdReason !== undefined
   }
 
-  /** Whether `reload` has files to read. */
+  /** Whether there are certificates or account files to reload. */
   get canReload(): boolean {
     const { protocols, values } = this.#options.config
     return (
@@ -299,7 +299,7 @@ export class System {
     next?.()
   }
 
-  /** Restarts this master so that it stops accepting messages, because another broker competes for its role. */
+  /** Restarts this master as a standby that accepts no messages, because another broker claims to be master. */
   #standBy(parts: ProcessParts, competitor: Competitor): void {
     const standBy = (): void => {
       if (this.#runningBroker?.isMaster) this.#restart(parts, { competitor })
@@ -362,7 +362,7 @@ export class System {
   async #lockStore(): Promise<void> {
     const { host, config } = this.#options
     const rootDir = config.values.storePathRootDir
-    const [commitLogDir, ...moreLogDirs] = allLogDirs(logPlaceOf(config.values))
+    const [commitLogDir, ...moreLogDirs] = allLogDirs(commitLogDirsOf(config.values))
     const take = (): Promise<LockedDisk> =>
       LockedDisk.take(host.disk, { rootDir, commitLogDir, moreLogDirs }, host.log)
     const disk = await take().catch((error) => {

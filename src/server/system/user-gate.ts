@@ -25,7 +25,7 @@ export class UserGate {
     this.#parts = parts
     this.#clearance = clearance
     this.#expectsCatalogue =
-      joins || parts.auth.directory.wasShared || parts.config.values.catalogueGroup !== ''
+      joins || parts.auth.directory.wasInCatalogue || parts.config.values.catalogueGroup !== ''
   }
 
   get isWaiting(): boolean {
@@ -36,7 +36,7 @@ export class UserGate {
     return !this.#isOpen && (this.#expectsCatalogue || clearance !== undefined)
   }
 
-  /** Makes a NameServer without a broker load users from each catalogue in its key-value store, now or later. */
+  /** Makes a NameServer without a broker load users from each catalogue listed in its key-value store, now or later. */
   follow(kv: KvConfig, port: number, namesrvAddrs: readonly string[]): void {
     const { auth, config, host } = this.#parts
     if (this.#clearance || !auth.accounts) return
@@ -68,7 +68,7 @@ export class UserGate {
           host.log.error({ error: messageOf(error) }, 'the NameServer cannot follow the catalogue'),
         )
     }
-    // A missing namespace means no catalogue. An empty one means that an operator or a restore deleted its entries.
+    // Stop only if the namespace is missing. An empty one had a catalogue, whose entry an operator or restore deleted.
     if (!kv.list(CATALOGUE_NAMESPACE)) return
     this.#expectsCatalogue = true
     kv.onChange(CATALOGUE_NAMESPACE)

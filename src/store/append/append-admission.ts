@@ -12,15 +12,15 @@ import { spaceRuleOf } from './append-priority.ts'
  * or while the log may lack data because a datasync has failed.
  */
 export class AppendAdmission {
-  /** The disk space reserves of the Raft group's majority. Set only on the leader. */
+  /** Which emergency disk space a majority of the Raft group still has. Set only on the leader. */
   groupSpace: SpaceReserves | undefined
   readonly #logger: Logger
   readonly #log: CommitLog
   readonly #pipeline: AppendPipeline
   readonly #rewriter: LogRewriter
   readonly #syncFailureMark: SyncFailureMark
-  readonly #fullDisk: () => string | undefined
-  readonly #fenced: () => string | undefined
+  readonly #fullDiskReason: () => string | undefined
+  readonly #fencedReason: () => string | undefined
   readonly #onRefusal: () => void
   readonly #space: LocalSpaceReserves
   #isClosed = false
@@ -45,8 +45,8 @@ export class AppendAdmission {
     this.#pipeline = parts.pipeline
     this.#rewriter = parts.rewriter
     this.#syncFailureMark = parts.mark
-    this.#fullDisk = parts.fullDisk
-    this.#fenced = parts.fenced
+    this.#fullDiskReason = parts.fullDisk
+    this.#fencedReason = parts.fenced
     this.#onRefusal = parts.onRefusal
   }
 
@@ -62,13 +62,13 @@ export class AppendAdmission {
     pipeline.repair()
     if (pipeline.isBroken) return
     const before = pipeline.refusal
-    pipeline.refusal = this.#refusalReason ?? this.#fenced() ?? this.#fullDisk()
+    pipeline.refusal = this.#refusalReason ?? this.#fencedReason() ?? this.#fullDiskReason()
     if (before === undefined && pipeline.refusal !== undefined) this.#onRefusal()
   }
 
   /** Whether the store is healthy: only a full disk could make it refuse messages. */
   get isHealthy(): boolean {
-    return !this.#pipeline.isBroken && (this.#refusalReason ?? this.#fenced()) === undefined
+    return !this.#pipeline.isBroken && (this.#refusalReason ?? this.#fencedReason()) === undefined
   }
 
   /** Runs `append` without the full-disk check. Other reasons for a refusal still apply. */

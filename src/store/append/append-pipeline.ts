@@ -18,7 +18,7 @@ import type { StoreClock } from './store-clock.ts'
 /** Maximum number of appended bytes that are not written yet. Beyond it, new messages are rejected as busy. */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024
 
-/** Messages up to this size may exceed the write limits by a reserve, so that large ones cannot starve them. */
+/** Messages up to this size may use a reserve beyond the write limits, so that large ones cannot starve them. */
 const SMALL_MESSAGE_BYTES = 64 * 1024
 const SMALL_RESERVE_BYTES = 8 * 1024 * 1024
 
@@ -48,7 +48,7 @@ export class AppendPipeline {
   isBroken = false
   /** Log offset up to which messages have their queue entries and may be read by consumers. */
   confirmedEnd = 0
-  /** Store time of the last dispatched record. */
+  /** The store timestamp of the last record that was added to its queue. */
   confirmedMs = 0
   /** Log offset of the last dispatched record; -1 when there is none. */
   confirmedRecordAt = -1
@@ -71,7 +71,7 @@ export class AppendPipeline {
   readonly #pending = new PendingAppends()
   readonly #queuesWithNewEntries: ConsumeQueue[] = []
   #durability: Durability | undefined
-  #copyRule: ReplicationPolicy | undefined
+  #replicationPolicy: ReplicationPolicy | undefined
   /** Whether unconfirmed messages can still be removed (Raft), so that producers must get no early result. */
   #isRevocable = false
   #isWriteScheduled = false
@@ -126,19 +126,19 @@ export class AppendPipeline {
   /** Starts the pipeline at the log end that recovery has found. */
   open(durability: Durability, copyRule: ReplicationPolicy | undefined): void {
     this.#durability = durability
-    this.#copyRule = copyRule
+    this.#replicationPolicy = copyRule
     this.#isRevocable = copyRule?.isRevocable === true
     this.#time.open(this.confirmedMs)
     this.#answeredEnd = this.confirmedEnd
   }
 
-  /** Called when the wall clock is set. A replica has stamped no records itself, so its store time may go back. */
+  /** Called when the wall clock is changed. Resets a replica's store time, as a replica timestamps no records. */
   clockSet(): void {
     if (this.isCopy) this.#time.open(this.confirmedMs)
   }
 
   /**
-   * Store time at which the next start continues: that of the last confirmed record, or the current store time if it is
+   * The store time for the next start to continue from: that of the last confirmed record, or the current one if it is
    * ahead of the wall clock, so that message delays do not restart.
    */
   get resumeMs(): number {
@@ -163,7 +163,7 @@ export class AppendPipeline {
     return this.appendAccepted(draft, waiter, token)
   }
 
-  /** Like `append`, but never throws `busy`. Requires an earlier `append` or `reserve` in this turn. */
+  /** Appends a message without the overload check. Requires an earlier `append` or `reserve` in this turn. */
   appendAccepted(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
     const queue = draft.queue as ConsumeQueue
     if (queue.isDeleted) throw new MqError('topicNotExist', `topic ${queue.topic} was deleted`)
@@ -229,7 +229,7 @@ export class AppendPipeline {
   }
 
   /**
-   * Adds a replicated record that is already in this log to the pending list. `confirm` dispatches it.
+   * Registers a replicated record that is already in this log, so that `confirm` adds it to its queue.
    * @param end log offset after the record
    */
   addCopy(record: RecordScan, { keys, queue, tagsCode }: CopiedEntry, end: number): void {
@@ -270,7 +270,7 @@ export class AppendPipeline {
     return this.#isWriteScheduled ? this.#storeMs : this.#beginTurn()
   }
 
-  /** Updates the store time of this turn: a turn may take long, and delays count from the store time. */
+  /** Refreshes the timestamp for this turn's messages, because a turn may take long and delays count from it. */
   renewStoreTime(): void {
     if (this.#isWriteScheduled) this.#storeMs = this.#time.nowMs()
     else this.#beginTurn()
@@ -307,7 +307,7 @@ export class AppendPipeline {
     if (this.#log.unwrittenBytes === 0) return
     if (this.#log.isWriting || this.#log.unwrittenBytes > this.#syncWriteBytesMax) {
       if (!this.#log.isWriting) void this.#writeAsync()
-      this.#copyRule?.writesLater?.()
+      this.#replicationPolicy?.writesLater?.()
       return
     }
     try {
@@ -356,12 +356,12 @@ export class AppendPipeline {
     }
   }
 
-  /** Drops the unconfirmed messages without answering their producers, as a crash would. Set `refusal` first. */
+  /** Drops the unconfirmed messages without answering their producers, as a crash would. Refuse appends first. */
   dropUnconfirmed(): void {
     while (this.#pending.count > 0) this.#pending.shift()
   }
 
-  /** Writes all accepted messages and waits until they are dispatched. Set `refusal` first. */
+  /** Writes all accepted messages and waits until they are in their queues. Appends must be refused first. */
   async drain(): Promise<void> {
     this.commit()
     if (this.#isIdle()) return
@@ -457,7 +457,7 @@ export class AppendPipeline {
   }
 
   #onWritten(): void {
-    if (!this.#isRevocable && (this.#durability?.mayAnswerWritten || this.#copyRule?.waits))
+    if (!this.#isRevocable && (this.#durability?.mayAnswerWritten || this.#replicationPolicy?.waits))
       this.#answerWritten()
     this.#durability?.written(this.#log.writtenEnd)
   }
@@ -559,7 +559,7 @@ export class AppendPipeline {
     while (first > pending.head && (pending.ends[first - 1] as number) > writtenEnd) first--
     for (let index = first; index < pending.tail; index++) {
       const queue = pending.queues[index]
-      // A replicated record advances `nextOffset` only when it is confirmed, so there is nothing to undo.
+      // Undo the queue offset only for own records: a replicated one advances `nextOffset` only when it is confirmed.
       if (queue && !queue.isDeleted && !this.isCopy) queue.nextOffset -= pending.counts[index] as number
       this.#notifyWaiter(index, 'notWritable')
     }

@@ -13,7 +13,7 @@ export interface LocalSpaceReserves extends SpaceReserves {
 interface SpaceRule {
   /** Whether this machine has enough disk space for the record, although it refuses ordinary messages. */
   readonly own: (space: LocalSpaceReserves) => boolean
-  /** The space reserve that a Raft majority needs for the record. Default: refused whenever the group refuses. */
+  /** The disk space reserve that a Raft majority needs for the record. Default: the record gets no exception. */
   readonly group?: keyof SpaceReserves
 }
 
@@ -25,7 +25,7 @@ const SPACE_BY_PRIORITY = {
   consuming: { own: (space) => space.hasSpareSpace, group: 'hasSpareSpace' },
   /** A copy of a record that is still needed, written so that old log files can be deleted. */
   reclaiming: { own: (space) => space.isOnlyAboveLimit },
-  /** Due timer messages. They occupy space until they are copied: first to their topic, then to its queues. */
+  /** Due timer messages, which keep using disk space until they are delivered to their topic and its queues. */
   timer: { own: (space) => space.hasSpaceFor('timer'), group: 'hasSpareSpace' },
   routing: { own: (space) => space.hasSpaceFor('routing'), group: 'hasSpareSpace' },
 } as const satisfies Record<string, SpaceRule>

@@ -38,7 +38,7 @@ export interface ReplicationPolicy {
    * confirmation, not even after a timeout.
    */
   readonly isRevocable?: boolean
-  /** Log offset up to which enough slaves have the log, if messages are also confirmed without their copies. */
+  /** The log offset up to which enough slaves have copies, in modes that also confirm messages without them. */
   copiedEnd?(): number | undefined
   /** Number of copies that a stored message has, including the local one. Default: 2 if `waits`, else 1. */
   readonly copiesNeeded?: number
@@ -73,11 +73,11 @@ export interface ReplicationPolicy {
   whenKept?(): Promise<void>
   /** Whether messages are confirmed before their sync. Default: with ASYNC_FLUSH. */
   readonly isLazy?: boolean
-  /** Returns the offset up to which a full disk may delete messages that have not expired. Default: all. */
+  /** Returns the offset up to which a full disk may delete messages that have not expired. Default: no limit. */
   forcibleEnd?(): number
   /**
-   * Returns the offset up to which replicas allow the log to be sorted before it expires, and the revive log to be
-   * trimmed. Default: all.
+   * Returns the offset up to which replicas allow the log to be moved into segments early, and the pop revive log to be
+   * trimmed. Default: no limit.
    */
   sortableEnd?(isUrgent: boolean): number
   /**

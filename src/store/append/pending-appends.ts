@@ -7,10 +7,7 @@ import type { MessageDraft } from './message-draft.ts'
 export type AppendOutcome =
   /** Stored as the flush mode requires. */
   | 'stored'
-  /**
-   * Written, but not confirmed by the device (in time). Survives a crash of the process, but maybe
-   * not of the machine.
-   */
+  /** Written, but not synced to disk in time. Survives a crash of the process, but maybe not of the machine. */
   | 'flushTimeout'
   /** Stored locally as the flush mode requires, but not replicated in time. Lost if this machine is lost. */
   | 'replicaTimeout'
@@ -56,7 +53,7 @@ export class PendingAppends {
   keysAt = new Int32Array(CAPACITY_MIN)
   queues: (ConsumeQueue | undefined)[] = new Array(CAPACITY_MIN)
   queueIds = new Int32Array(CAPACITY_MIN)
-  /** 1 if the response does not wait for the device. */
+  /** For each message, 1 if its response is sent without waiting for the disk sync. */
   skipsSync = new Uint8Array(CAPACITY_MIN)
   waiters: (AppendWaiter | undefined)[] = new Array(CAPACITY_MIN)
   keys = new Int32Array(CAPACITY_MIN)
@@ -103,7 +100,7 @@ export class PendingAppends {
     return index
   }
 
-  /** Adds the messages of another list, without their waiters. No message may have been removed from `other`. */
+  /** Adds the messages of `other`, without their waiters. `other` must still have all messages ever added to it. */
   addAll(other: PendingAppends): void {
     const { count } = other
     this.reserveMany(count)
@@ -121,7 +118,7 @@ export class PendingAppends {
     this.keysEnd += other.keysEnd
   }
 
-  /** End of the keys of the message at this index. */
+  /** Position in `keys` after the last key hash of the message at this index. */
   keysEndAt(index: number): number {
     return index + 1 < this.tail ? (this.keysAt[index + 1] as number) : this.keysEnd
   }

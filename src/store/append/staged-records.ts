@@ -1,5 +1,5 @@
 import { ByteView } from '../../protocol/bytes/byte-view.ts'
-import { BLANK_BYTES, placeRecord, renewCrc } from '../../protocol/message/record-draft.ts'
+import { BLANK_BYTES, renewCrc, setRecordPosition } from '../../protocol/message/record-draft.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { TailMemory } from '../commit-log/tail-memory.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -50,7 +50,7 @@ export class StagedRecords {
 
   /**
    * Appends the records to the log, after the last message of the queue.
-   * @returns their offsets
+   * @returns their log offsets
    * @throws as `CommitLog.reserve`
    */
   moveTo(log: CommitLog, storeMs: number): number[] {
@@ -63,7 +63,7 @@ export class StagedRecords {
     const offsets = new Array<number>(count)
     for (let index = 0, at = 0; index < count; index++) {
       const end = ends[index] as number
-      placeRecord(view, at, nextOffset + index, base + at, storeMs)
+      setRecordPosition(view, at, nextOffset + index, base + at, storeMs)
       if (this.#hasCrc) renewCrc(buffer, at, end)
       offsets[index] = base + at
       ends[index] = base + end

@@ -84,8 +84,8 @@ export class StoreClock {
   }
 
   /**
-   * Converts a time requested by a client to store time. The current time means messages stored
-   * from now on. Other times are used unchanged, because clients take them from messages.
+   * Converts a client's timestamp to store time. A timestamp near the current time selects the messages stored from now
+   * on. Others stay unchanged, because clients take them from stored messages.
    */
   toStoreTimeMs(askedMs: number): number {
     const isPresent = Math.abs(this.#clock.nowMs() - askedMs) <= NOW_TOLERANCE_MS

@@ -7,13 +7,13 @@ import { CHECKSUM_BLOCK_BYTES, type ChecksumVerdict, type ReadCheck } from '../f
 import { changedBytes } from './changed-byte.ts'
 import type { ChecksumTable } from './checksum-table.ts'
 import { joinedCrc } from './joined-crc.ts'
-import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
+import { overlaps, RecordRangeValidator, type Span } from './record-survey.ts'
 
 /** Size of a record's header up to and including the store time. A rewritten log differs in these bytes. */
 const RECORD_HEAD_BYTES = 80
 
-/** Number of damaged blocks at the end of a file after which its checksums count as outdated. */
-const PROBES_MAX = 8
+/** If this many blocks at the end of a log file mismatch, its checksums count as outdated, not the log as damaged. */
+const MISMATCHED_END_BLOCKS = 8
 
 /** The end of the log at a checkpoint that has also saved the checksums. */
 export interface ChecksummedEnd {
@@ -33,7 +33,7 @@ export interface CheckedStore {
 interface DamagedBlock extends Span {
   /** CRC of the damaged block as it was read. */
   readonly crc: number
-  /** The records in the block that pass their own CRC check, but must not be used. */
+  /** The block's records that pass their own CRC check, but are unsafe to use because the block mismatches. */
   readonly records: readonly Span[]
   /** Whether the position of the damage within the block is known. */
   readonly isLocated: boolean
@@ -45,12 +45,12 @@ export class BlockCheck implements ReadCheck {
   onDamaged: (range: Span) => void = () => undefined
   /** Called if the padding at the end of a file has non-zero bytes in this range. Readers get zeros. */
   onDirtyPadding: (range: Span) => void = () => undefined
-  /** Records that count as damaged because their `ChecksummedRange` mismatches, or their queue offset is disputed. */
+  /** Valid-looking records treated as damaged: their log range has a wrong CRC, or their queue offset is wrong. */
   readonly suspects = new RangeSet()
   readonly #raw: LogBytes
   readonly #table: ChecksumTable
   readonly #store: CheckedStore
-  readonly #survey: RecordSurvey
+  readonly #survey: RecordRangeValidator
   readonly #damagedBlocks = new Map<number, DamagedBlock>()
   /** Start offsets of the log files that `validate` has already examined. */
   readonly #validated = new Set<number>()
@@ -61,7 +61,7 @@ export class BlockCheck implements ReadCheck {
     this.#raw = raw
     this.#table = table
     this.#store = store
-    this.#survey = new RecordSurvey(raw)
+    this.#survey = new RecordRangeValidator(raw)
   }
 
   /** The blocks that were found to be damaged. */
@@ -71,7 +71,9 @@ export class BlockCheck implements ReadCheck {
 
   verify(bytes: Buffer, offset: number): ChecksumVerdict {
     const verdict = this.judge(bytes, offset)
-    return verdict === 'damaged' || this.#damagedBlocks.size > 0 ? this.#examine(bytes, offset) : verdict
+    return verdict === 'damaged' || this.#damagedBlocks.size > 0
+      ? this.#verifyAndTrackDamage(bytes, offset)
+      : verdict
   }
 
   isIntact(bytes: Buffer, offset: number): boolean {
@@ -134,7 +136,7 @@ export class BlockCheck implements ReadCheck {
     return this.#damagedBlocks.size > 0 && this.damagedRecords(from, end).length > 0
   }
 
-  /** The records for which `isDamaged` is true. */
+  /** Returns the log ranges of the records between two offsets that are known to be damaged. */
   damagedRecords(from: number, end: number): Span[] {
     const records: Span[] = [...this.suspects.ranges]
     for (let block = this.#table.blockOf(from); block < end; block = this.#table.nextBlockOffset(block))
@@ -188,14 +190,14 @@ export class BlockCheck implements ReadCheck {
   #isOutdated(start: number): boolean {
     const table = this.#table
     let end = table.savedEnd(start)
-    for (let probe = 0; probe < PROBES_MAX; probe++) {
+    for (let probe = 0; probe < MISMATCHED_END_BLOCKS; probe++) {
       const last =
         end - RECORD_HEAD_BYTES > start &&
         lastValidRecord(this.#raw, end - RECORD_HEAD_BYTES, Number.POSITIVE_INFINITY)
       if (!last) return false
       const headEnd = last.at + RECORD_HEAD_BYTES
       const blocks = [...new Set([table.blockOf(last.at), table.blockOf(headEnd - 1)])]
-      const findings = blocks.flatMap((block) => this.#inspect(block) ?? [])
+      const findings = blocks.flatMap((block) => this.#readAndCheckBlock(block) ?? [])
       const looksRewritten = findings.some(({ isLocated }) => !isLocated)
       if (looksRewritten && (probe > 0 || !this.#isLastRecordOriginal(end, last))) return true
       const isCovered = blocks.every(
@@ -209,7 +211,7 @@ export class BlockCheck implements ReadCheck {
 
   /**
    * Whether the next file or the last checkpoint shows that no other program has replaced the last record of a file.
-   * @param end of the file's checksums
+   * @param end log offset at which the file's checksums end
    */
   #isLastRecordOriginal(end: number, last: { readonly at: number; readonly bytes: number }): boolean {
     const nextBytes = end === this.#raw.startOf(end) && this.#raw.has(end) ? this.#table.find(end) : 0
@@ -227,8 +229,8 @@ export class BlockCheck implements ReadCheck {
     return isWhole && record.storeTimestampMs === saved.lastStoreTimestampMs
   }
 
-  /** Like `judge`, but rereads mismatching blocks and updates the list of damaged blocks. */
-  #examine(bytes: Buffer, offset: number): ChecksumVerdict {
+  /** Compares log bytes with their checksums, rereads mismatching blocks, and updates the list of damaged blocks. */
+  #verifyAndTrackDamage(bytes: Buffer, offset: number): ChecksumVerdict {
     const table = this.#table
     const end = offset + bytes.length
     const found: Span[] = []
@@ -250,11 +252,11 @@ export class BlockCheck implements ReadCheck {
   }
 
   /**
-   * Inspects a block, and adds new damage to `found`.
-   * @returns whether it is damaged
+   * Rereads a block and checks its checksum. Adds new damage to `found`.
+   * @returns whether the block is damaged
    */
   #recheckBlock(block: number, found: Span[]): boolean {
-    const finding = this.#inspect(block)
+    const finding = this.#readAndCheckBlock(block)
     const isKnown = this.#damagedBlocks.delete(block)
     if (!finding) return false
     this.#damagedBlocks.set(block, finding)
@@ -266,7 +268,7 @@ export class BlockCheck implements ReadCheck {
    * Reads a block into `#block` and compares it with its checksum.
    * @returns undefined unless it is damaged
    */
-  #inspect(from: number): DamagedBlock | undefined {
+  #readAndCheckBlock(from: number): DamagedBlock | undefined {
     const bytes = this.#table.find(from)
     if (bytes === 0) return undefined
     const [expected, end] = [this.#table.crc, from + bytes]
@@ -289,7 +291,7 @@ export class BlockCheck implements ReadCheck {
     const changed = whole.filter((record) =>
       changes.some(({ at }) => overlaps(record, from + at, from + at + 1)),
     )
-    // Only `LogWalk` detects zeroed properties. Other readers would accept such a record, so list it too.
+    // Also list records with zeroed properties: only `LogWalk` detects those, and other readers would accept them.
     const torn = gaps.filter((gap) => validRecordSizeAt(this.#raw, gap.from) > 0)
     return {
       from,

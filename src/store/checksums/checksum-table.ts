@@ -24,9 +24,9 @@ const CRC_AT = 508
 const PAGE_SPAN = PAGE_BLOCKS * CHECKSUM_BLOCK_BYTES
 
 /** Maximum number of checksum pages that are cached in memory. */
-const CACHED_MAX = 2048
+const CACHED_PAGES_MAX = 2048
 
-/** Pages that are read together. Opening their file costs more than reading and checking them. */
+/** Number of checksum pages that are read at once, because opening their file costs more than reading them. */
 const READ_PAGES = 8
 
 /** Temporary errors, which do not mean that the checksum file is damaged. */
@@ -49,9 +49,9 @@ export class ChecksumTable {
   readonly #folder: SideFolder
   readonly #fileBytes: number
   readonly #logger: Logger
-  /** Checksum pages in memory, by the log offset of their first block. `#unwritten` has the same keys. */
-  readonly #cached = new Map<number, Buffer>()
-  readonly #unwritten = new Map<number, Buffer>()
+  /** The cached checksum pages, by the log offset of their first block. */
+  readonly #cachedPages = new Map<number, Buffer>()
+  readonly #unwrittenPages = new Map<number, Buffer>()
   /** Number of valid pages in each checksum file used so far, by the start offset of its log file. */
   readonly #pageCounts = new Map<number, number>()
   /** Checksum files that still have outdated pages after their valid ones, and must be truncated. */
@@ -73,7 +73,7 @@ export class ChecksumTable {
     return offset - ((offset % this.#fileBytes) % CHECKSUM_BLOCK_BYTES)
   }
 
-  /** Offset of the next block. The last one of a file can be shorter. */
+  /** Log offset of the block after this one. The last block of a log file can be shorter than the others. */
   nextBlockOffset(block: number): number {
     return Math.min(block + CHECKSUM_BLOCK_BYTES, this.#startOf(block) + this.#fileBytes)
   }
@@ -89,10 +89,10 @@ export class ChecksumTable {
     const at = this.#rowOf(block)
     putInt32(this.#page, at, crc)
     putInt16(this.#page, at + 4, bytes)
-    this.#unwritten.set(this.#pageFrom, this.#page)
+    this.#unwrittenPages.set(this.#pageFrom, this.#page)
   }
 
-  /** End of the last bytes of a log file that have a saved checksum. */
+  /** Log offset up to which the log file that begins at `start` has saved checksums. */
   savedEnd(start: number): number {
     const end = start + Math.min(this.#pageCountOf(start) * PAGE_SPAN, this.#fileBytes)
     for (let block = this.blockOf(end - 1); block >= start && end > start; block -= CHECKSUM_BLOCK_BYTES) {
@@ -125,22 +125,22 @@ export class ChecksumTable {
     }
     if (isChanged) {
       this.#dropPages(from)
-      this.#unwritten.set(from, page)
+      this.#unwrittenPages.set(from, page)
     } else if (this.#startOf(pageEnd) <= end) this.#dropPages(pageEnd)
     return this.#filesToTruncate.size > 0
   }
 
   /**
-   * Passes all changes to the kernel. Outdated pages are removed durably before: a file must never mix them with
-   * newer ones.
-   * @throws the disk's error. The next call continues
+   * Writes the changed checksum pages, without a sync. First removes outdated pages durably, because a file must never
+   * mix them with newer ones.
+   * @throws the disk's error. The next call writes the rest
    */
   write(): void {
     for (const start of this.#filesToTruncate) {
       this.#folder.cut(start, this.#pageCountOf(start) * PAGE_BYTES)
       this.#filesToTruncate.delete(start)
     }
-    for (const from of this.#unwritten.keys()) this.#writeAdjacentPages(from)
+    for (const from of this.#unwrittenPages.keys()) this.#writeAdjacentPages(from)
   }
 
   /**
@@ -159,8 +159,8 @@ export class ChecksumTable {
   /** Deletes the checksums of the log files before an offset. @throws the disk's error */
   deleteBefore(offset: number): void {
     for (const held of [
-      this.#cached,
-      this.#unwritten,
+      this.#cachedPages,
+      this.#unwrittenPages,
       this.#pageCounts,
       this.#filesToTruncate,
       this.#unreadablePages,
@@ -170,12 +170,12 @@ export class ChecksumTable {
     this.#folder.deleteBefore(offset)
   }
 
-  /** Writes a page, and the changed ones that follow it in its file. */
+  /** Writes a checksum page, and the changed pages that directly follow it in its file. */
   #writeAdjacentPages(first: number): void {
     const start = this.#startOf(first)
     const pages: Buffer[] = []
     for (let from = first; from < start + this.#fileBytes; from += PAGE_SPAN) {
-      const page = this.#unwritten.get(from)
+      const page = this.#unwrittenPages.get(from)
       if (!page) break
       putInt64(page, OFFSET_AT, from)
       putInt32(page, CRC_AT, bulkCrc(page, 0, CRC_AT))
@@ -184,13 +184,13 @@ export class ChecksumTable {
     const index = (first - start) / PAGE_SPAN
     this.#pageCounts.set(start, Math.max(this.#pageCountOf(start), index + pages.length))
     this.#folder.write(start, index * PAGE_BYTES, Buffer.concat(pages))
-    for (const done of pages.keys()) this.#unwritten.delete(first + done * PAGE_SPAN)
+    for (const done of pages.keys()) this.#unwrittenPages.delete(first + done * PAGE_SPAN)
   }
 
-  /** Removes a page and the later ones of its file. */
+  /** Removes a checksum page and all later pages of its file. */
   #dropPages(from: number): void {
     const start = this.#startOf(from)
-    for (const pages of [this.#cached, this.#unwritten])
+    for (const pages of [this.#cachedPages, this.#unwrittenPages])
       for (const key of pages.keys()) if (key >= from && key < start + this.#fileBytes) pages.delete(key)
     this.#pageEnd = 0
     const count = (from - start) / PAGE_SPAN
@@ -199,12 +199,12 @@ export class ChecksumTable {
     this.#filesToTruncate.add(start)
   }
 
-  /** Selects the page of a block, and returns the position of its row. */
+  /** Makes the page with a block's checksum the current one, and returns the checksum's byte position in it. */
   #rowOf(block: number): number {
     if (block < this.#pageFrom || block >= this.#pageEnd) {
       const start = this.#startOf(block)
       const from = block - ((block - start) % PAGE_SPAN)
-      this.#page = this.#unwritten.get(from) ?? this.#cached.get(from) ?? this.#load(from)
+      this.#page = this.#unwrittenPages.get(from) ?? this.#cachedPages.get(from) ?? this.#load(from)
       this.#pageFrom = from
       this.#pageEnd = Math.min(from + PAGE_SPAN, start + this.#fileBytes)
     }
@@ -213,22 +213,22 @@ export class ChecksumTable {
 
   #load(from: number): Buffer {
     const saved = this.#read(from)
-    for (const oldest of this.#cached.keys()) {
-      if (this.#cached.size + READ_PAGES <= CACHED_MAX) break
-      this.#cached.delete(oldest)
+    for (const oldest of this.#cachedPages.keys()) {
+      if (this.#cachedPages.size + READ_PAGES <= CACHED_PAGES_MAX) break
+      this.#cachedPages.delete(oldest)
     }
     for (let at = 0, next = from; at < saved.length; at += PAGE_BYTES, next += PAGE_SPAN) {
-      if (this.#cached.has(next) || this.#unwritten.has(next)) break
+      if (this.#cachedPages.has(next) || this.#unwrittenPages.has(next)) break
       const page = saved.subarray(at, at + PAGE_BYTES)
       if (int64At(page, OFFSET_AT) === next && int32At(page, CRC_AT) === bulkCrc(page, 0, CRC_AT))
-        this.#cached.set(next, page)
+        this.#cachedPages.set(next, page)
     }
-    const page = this.#cached.get(from) ?? Buffer.alloc(PAGE_BYTES)
-    this.#cached.set(from, page)
+    const page = this.#cachedPages.get(from) ?? Buffer.alloc(PAGE_BYTES)
+    this.#cachedPages.set(from, page)
     return page
   }
 
-  /** Reads a page, and those that follow it in the same 4 KiB of the file. */
+  /** Reads a checksum page, and the pages that follow it in the same 4 KiB of the file. */
   #read(from: number): Buffer {
     const start = this.#startOf(from)
     const index = (from - start) / PAGE_SPAN

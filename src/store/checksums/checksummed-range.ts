@@ -25,6 +25,6 @@ export function suspectsIn(
   if (!bit) return records.filter(isUnproven)
   const at = range.from + bit.at
   const changed = records.filter((record) => overlaps(record, at, at + 1))
-  // Larger damage can look like one flipped bit in an intact record; then all unproven records are suspect.
+  // Distrust all unproven records if the flipped bit seems to be in a proven one: the damage must be larger.
   return changed.every(isUnproven) ? changed : records.filter(isUnproven)
 }

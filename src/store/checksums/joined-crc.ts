@@ -16,7 +16,7 @@ export function joinedCrc(before: number, ofBlock: number): number {
   )
 }
 
-/** A CRC is linear, so the effect of a byte is the xor of those of its bits. */
+/** Fills the CRC lookup table. A CRC is linear, so a byte's entry is the xor of the entries of its bits. */
 function fillTable(): void {
   const zeros = Buffer.alloc(CHECKSUM_BLOCK_BYTES)
   const ofZeros = crc32(zeros)

@@ -10,15 +10,15 @@ import { CHECKSUM_BLOCK_BYTES, type ChecksumVerdict } from '../files/read-check.
 import { BlockCheck, type CheckedStore, withReadFunction } from './block-check.ts'
 import { ChecksumTable } from './checksum-table.ts'
 import { type ChecksummedRange, suspectsIn } from './checksummed-range.ts'
-import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
+import { overlaps, RecordRangeValidator, type Span } from './record-survey.ts'
 
 /** Number of log bytes that a checksum scan reads at once. */
 export const SCAN_BYTES = 512 * 1024
 
-/** Maximum log bytes that a start or `digest` reads to add missing checksums. The scrubber adds the rest. */
+/** Maximum log bytes read at once to compute missing checksums. The background scrubber computes the rest. */
 const FILL_BYTES_MAX = 16 * 1024 * 1024
 
-/** Maximum end-of-file padding that gets checksums at once. A full disk that ends a file early has no room for more. */
+/** Most end-of-file padding that is checksummed at once, because a full disk has no room for more checksums. */
 const PADDING_BYTES_MAX = 16 * 1024 * 1024
 
 const BLOCKS_PER_SLICE = 16_384
@@ -37,18 +37,18 @@ interface Parts extends CheckedStore {
  * memory. Other bytes get them from a scan, if their records pass their own checks.
  */
 export class LogChecksums implements LogWriteObserver {
-  /** Called for damaged blocks once recovery has ended. A scan can report the same range again. */
+  /** Called with each damaged log range found after recovery, possibly more than once for the same range. */
   onDamaged: (range: Span) => void = () => undefined
   readonly #parts: Parts
   readonly #table: ChecksumTable
   readonly #raw: LogBytes
   readonly #check: BlockCheck
-  readonly #survey: RecordSurvey
+  readonly #survey: RecordRangeValidator
   /** Blocks that will receive bytes known to be damaged, and so must get no checksum. */
   readonly #blocksWithDamagedAppends = new Set<number>()
   /** Incremented whenever log bytes are replaced, so that a scan detects that its read is stale. */
-  #version = 0
-  #hasFailed = false
+  #logChangeCount = 0
+  #hasLoggedFailure = false
   /** Whether a damage report was deferred because its block extends beyond the end of the log. */
   #isReportDeferred = false
   #saving: Promise<unknown> | undefined
@@ -63,12 +63,15 @@ export class LogChecksums implements LogWriteObserver {
     const raw = withReadFunction(files, (target, offset) => this.#readRaw(target, offset))
     this.#raw = raw
     this.#check = new BlockCheck(raw, this.#table, parts)
-    this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
+    this.#survey = new RecordRangeValidator({
+      ...raw,
+      isDamaged: (from, end) => this.#check.isDamaged(from, end),
+    })
     files.check = this.#check
     log.observer = this
   }
 
-  /** Damaged records that pass their own checks and have no checksums. `LogDamage` saves them. */
+  /** Records that look valid and have no block checksum, but are known to be damaged. `LogDamage` saves this set. */
   get suspects(): RangeSet {
     return this.#check.suspects
   }
@@ -78,7 +81,7 @@ export class LogChecksums implements LogWriteObserver {
    * @throws the disk's error
    */
   *checkRanges(ranges: readonly ChecksummedRange[] = []): Steps {
-    const survey = new RecordSurvey(this.#raw)
+    const survey = new RecordRangeValidator(this.#raw)
     const isUnproven = (record: Span): boolean => !this.#check.isProven(record)
     this.#check.clearProvenSuspects()
     for (const range of ranges) {
@@ -167,7 +170,7 @@ export class LogChecksums implements LogWriteObserver {
   }
 
   /**
-   * Called before a repair. Removes the checksums of a placeholder for a lost file that was copied from a replica.
+   * Removes the checksums of the empty placeholder for a lost log file, before a repair fills that file.
    * @throws the disk's error
    */
   forgetBlank(offset: number): void {
@@ -213,10 +216,10 @@ export class LogChecksums implements LogWriteObserver {
     this.#spareBuffer = undefined
     for (const part of this.#partsOf(from, Math.min(end, log.durableEnd))) {
       const bytes = buffer.subarray(0, part.end - part.from)
-      const version = this.#version
+      const version = this.#logChangeCount
       bytes.fill(0, await log.files.readRaw(bytes, part.from))
       if (part.from < log.minOffset || part.end > log.durableEnd) continue
-      if (version !== this.#version) this.#readRaw(bytes, part.from)
+      if (version !== this.#logChangeCount) this.#readRaw(bytes, part.from)
       if (this.#check.verify(bytes, part.from) === 'intact' || !this.#lacksChecksums(part)) continue
       for (const gap of this.#checksumValidBlocks(bytes, part)) this.#reportDamage(gap)
     }
@@ -224,9 +227,10 @@ export class LogChecksums implements LogWriteObserver {
   }
 
   /**
-   * Returns a number that is equal for equal ranges of two logs. It is made of the checksums, so that damage does
+   * Returns a hash by which replicas compare a log range. It is computed from the block checksums, so later damage does
    * not change it.
-   * @returns instead the first gap: blocks without checksums, or a damaged one at an edge. Undefined outside of the log
+   * @returns the hash, or else the first span that lacks checksums or has a damaged edge block. Undefined outside the
+   * log
    * @throws the disk's error
    */
   async digest(from: number, end: number): Promise<number | Span | undefined> {
@@ -243,7 +247,7 @@ export class LogChecksums implements LogWriteObserver {
           end: Math.min(part.end, block + CHECKSUM_BLOCK_BYTES),
         })
         if (crc === undefined)
-          return { from: Math.max(from, block), end: await this.#gapEnd(block, end, slices) }
+          return { from: Math.max(from, block), end: await this.#nextChecksummedBlock(block, end, slices) }
         // Each step is invertible, so that a single different block always changes the digest.
         digest = Math.imul(((digest << 13) | (digest >>> 19)) ^ crc, 0x9e3779b1)
       }
@@ -280,7 +284,7 @@ export class LogChecksums implements LogWriteObserver {
   }
 
   /** Offset of the next block with a checksum; at most `end`. */
-  async #gapEnd(block: number, end: number, slices: WorkSlices): Promise<number> {
+  async #nextChecksummedBlock(block: number, end: number, slices: WorkSlices): Promise<number> {
     for (
       let next = this.#table.nextBlockOffset(block);
       next < end;
@@ -318,7 +322,7 @@ export class LogChecksums implements LogWriteObserver {
   }
 
   /**
-   * Adds the missing checksums of a part, synchronously.
+   * Synchronously computes the missing block checksums of a log range.
    * @returns whether any were missing
    */
   #addMissingChecksums(part: Span): boolean {
@@ -348,7 +352,7 @@ export class LogChecksums implements LogWriteObserver {
   }
 
   #onBytesReplaced(from: number, end: number): void {
-    this.#version++
+    this.#logChangeCount++
     this.#survey.reset()
     this.#check.clear(from, end)
   }
@@ -385,15 +389,15 @@ export class LogChecksums implements LogWriteObserver {
   #runLoggingErrors(change: () => void): void {
     try {
       change()
-      this.#hasFailed = false
+      this.#hasLoggedFailure = false
     } catch (error) {
       this.#logFailure(error)
     }
   }
 
   #logFailure(error: unknown): void {
-    if (!this.#hasFailed)
+    if (!this.#hasLoggedFailure)
       this.#parts.logger.warn({ error: messageOf(error) }, 'could not save checksums of the log')
-    this.#hasFailed = true
+    this.#hasLoggedFailure = true
   }
 }

@@ -6,7 +6,7 @@ import { type LogBytes, lastValidRecord } from '../commit-log/whole-records.ts'
 
 const READ_BYTES = 64 * 1024
 
-/** A part of the log. */
+/** A range of log offsets. */
 export interface Span {
   readonly from: number
   readonly end: number
@@ -23,7 +23,7 @@ export interface RecordSurveyResult {
 }
 
 /** Validates the records in a log range that need not begin at a record boundary. */
-export class RecordSurvey {
+export class RecordRangeValidator {
   readonly #bytes: LogBytes
   /** End of the last examined range if it lies in a damaged area. Avoids repeated backward searches in that area. */
   #gapAt = -1
@@ -32,7 +32,7 @@ export class RecordSurvey {
     this.#bytes = bytes
   }
 
-  /** Called when bytes of the log were replaced. */
+  /** Forgets the cached position of damage. Called when bytes of the log were replaced. */
   reset(): void {
     this.#gapAt = -1
   }

@@ -9,15 +9,15 @@ import { type LogPart, writeAgain } from './unsaved-copy.ts'
 /** Written bytes are passed to the observer in batches of this size, while they are still in the CPU cache. */
 const OBSERVER_BATCH_BYTES = 64 * 1024
 
-/** Number of unsynced bytes that triggers a sync. They stay in memory, and more would overflow the tail buffer. */
+/** Number of unsynced log bytes that triggers a sync, because they must all fit into the in-memory tail. */
 const SYNC_DUE_BYTES = 16 * 1024 * 1024
 
 /** Maximum number of preallocated bytes after the log end that a rollback keeps allocated. */
-const KEPT_BYTES_MAX = 1024 * 1024
+const KEPT_PREALLOCATION_MAX = 1024 * 1024
 
 /** Observer that receives each written byte of a log once, in order, before the byte is durable. */
 export interface LogWriteObserver {
-  /** @param source contains the range and begins at log offset `sourceOffset`; undefined for end-of-file padding */
+  /** Receives a written log range. `source` has its bytes and begins at `sourceOffset`; undefined for padding. */
   written(source: Buffer | undefined, sourceOffset: number, from: number, end: number): void
   /** Called when the log was truncated at this offset. */
   cut(end: number): void
@@ -42,16 +42,16 @@ export class CommitLog {
   readonly files: FileSequence
   readonly tail: TailMemory
   readonly #syncDueBytes: number
-  /** End offset of the last appended record: where the next record or blank is written. */
+  /** Log offset after the last appended record, where the next record is written. */
   end = 0
-  /** Offset up to which the kernel has the bytes. */
+  /** Log offset up to which the bytes were written to the files, but not necessarily synced. */
   writtenEnd = 0
   /** Offset up to which a datasync has confirmed the bytes. */
   durableEnd = 0
-  /** Whether a datasync has failed and its bytes are not rewritten yet. Nothing is confirmed until `writeAgain`. */
+  /** Whether a datasync has failed. Nothing counts as durable until `writeAgain` has rewritten the unsynced bytes. */
   hasFailedSync = false
   observer: LogWriteObserver | undefined
-  /** Offset up to which the disk has allocated the blocks after `end`. See `allocateAhead`. */
+  /** Log offset up to which disk blocks are preallocated beyond the end of the log. */
   allocatedEnd = 0
   /** Log offset up to which the written bytes were passed to the observer. */
   #observedEnd = 0
@@ -85,7 +85,7 @@ export class CommitLog {
     this.allocatedEnd = 0
   }
 
-  /** Offset of the first byte that is kept. */
+  /** Log offset of the oldest byte that is still stored. */
   get minOffset(): number {
     return this.files.firstOffset
   }
@@ -121,11 +121,9 @@ export class CommitLog {
   }
 
   /**
-   * Makes room for `bytes` in one file. If they do not fit in the current file, ends it with a
-   * blank.
-   * @returns the offset at which the bytes go
-   * @throws MqError messageIllegal when they fit in no file; the disk's error when the next file
-   *   cannot be created
+   * Makes room for `bytes` in one file. If they do not fit in the current file, ends it with an end-of-file marker.
+   * @returns the log offset at which the bytes go
+   * @throws MqError messageIllegal when they fit in no file; the disk's error when the next file cannot be created
    */
   reserve(bytes: number): number {
     this.#fitInFile(bytes)
@@ -353,7 +351,7 @@ export class CommitLog {
   }
 
   /**
-   * Syncs the file that has this already durable offset. Never overlaps `datasync`, whose failure it could hide.
+   * Syncs an older file after an in-place repair. Never runs during `datasync`, whose failure it could hide.
    * @throws the disk's error
    */
   async datasyncOld(offset: number): Promise<void> {
@@ -385,20 +383,19 @@ export class CommitLog {
       this.hasFailedSync = true
       throw error
     }
-    // the kernel reports each failure once: `rollBack` may have received one that belongs to this
-    // call
+    // The kernel reports a sync failure only once, so check whether `rollBack` has received this sync's failure.
     this.#throwIfSyncFailed()
     const end = Math.min(writtenEnd, this.#cutEnd)
     // Notify the observer first, because durable bytes may be dropped from memory.
     if (end > this.#observedEnd) this.notifyObserver()
     if (end > this.durableEnd) this.durableEnd = end
-    this.tail.saved(this.durableEnd)
+    this.tail.onSynced(this.durableEnd)
     return end
   }
 
   /**
-   * Allocates the blocks after `end`, within its file, so that no other program can take them. Does nothing while more than
-   * half of them are allocated.
+   * Preallocates `bytes` after the log end, within its file, so that no other program can take that disk space. Does
+   * nothing while more than half of them are still allocated.
    * @throws the disk's error
    */
   allocateAhead(bytes: number): void {
@@ -411,11 +408,11 @@ export class CommitLog {
     this.allocatedEnd = to
   }
 
-  /** Zeroes the log after `end`, keeping the disk blocks up to `wantedEnd` in one file. @returns the end of these */
+  /** Zeroes the log after `end`, but keeps its disk blocks up to `wantedEnd`. @returns the end of the kept blocks */
   #wipeKeepingBlocks(wantedEnd: number): number {
     const { end, files } = this
     const start = files.startOf(end)
-    const bytes = Math.min(wantedEnd - end, start + files.fileBytes - 1 - end, KEPT_BYTES_MAX)
+    const bytes = Math.min(wantedEnd - end, start + files.fileBytes - 1 - end, KEPT_PREALLOCATION_MAX)
     let keptEnd = end
     if (bytes > 0 && files.has(end)) {
       files.truncate(end + bytes)
@@ -458,7 +455,7 @@ export class CommitLog {
     if (isFirst) this.files.syncNames()
   }
 
-  /** Ends the current file with a blank and begins the next. Changes nothing if the next file cannot be created. */
+  /** Ends the current file with an end-of-file marker and starts the next. No effect if that cannot be created. */
   roll(): void {
     const next = this.files.startOf(this.end) + this.files.fileBytes
     if (next === this.files.endOffset) this.files.create(next)

@@ -37,8 +37,8 @@ export const CUT_FOLDER = new StoreFile('ternmq/cut/', {
 })
 
 /**
- * Copies what the log's files have after its end, and reports what it was, so that nothing is lost
- * silently (R5). The copy is durable when this returns. The caller cuts the log.
+ * Copies the data after the log's valid end to a durable file and describes it, so that nothing is lost silently. The
+ * caller then truncates the log.
  * @returns undefined when there are only zeros
  */
 export function copyTail(parts: CopyParts, end: number, reason: string): CutReport | undefined {
@@ -94,7 +94,7 @@ function copyRangeToFile({ clock, disk, dir, files }: CopyParts, from: number, e
 
 /**
  * Finds the end of the last non-zero byte from `from` on. Returns `from` when there is none.
- * @param isCached see `Disk.dataEndSync`
+ * @param isCached whether to include data that only the page cache has after a failed sync
  */
 export function endOfData(files: FileSequence, from: number, isCached = false): number {
   for (const start of files.starts.toReversed()) {

@@ -9,7 +9,7 @@ export interface SortedRange extends Range {
   readonly queueId: number
 }
 
-/** Content of `damage.json`: the saved state of `LogDamage` and `MissingSorted`, which describe the fields. */
+/** Content of `damage.json`: the log and segment ranges that are damaged, lost or waiting for a repair. */
 export interface DamageState {
   readonly waiting: readonly Range[]
   readonly lost: readonly Range[]

@@ -2,9 +2,8 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { SECTOR_BYTES } from './log-gap.ts'
 
 /**
- * Whether a sector of a record is lost, by a power loss or a worn disk: it has only zeros up to its
- * end or that of the record. The body has a CRC. The rest of a record has none, but an intact one
- * never has zeros in a whole sector there.
+ * Whether a disk sector inside a record is all zeros, as after a power loss or on a worn disk. Only the body has a CRC,
+ * so this finds damage in the other fields, which never contain a whole sector of zeros.
  * @param position position of the record in its file
  */
 export function lacksSector(record: RecordScan, position: number): boolean {

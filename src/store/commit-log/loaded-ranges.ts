@@ -10,10 +10,10 @@ const LOAD_BYTES_MAX = 1024 * 1024
 /** Number of concurrent reads per load. The other threads of the thread pool stay free for writes. */
 const CONCURRENT_READS = 2
 
-/** Beyond this size the oldest loads are dropped. */
-const KEPT_BYTES_MAX = 2 * 1024 * 1024
+/** When the loaded log ranges exceed this total size, the oldest are dropped from memory. */
+const CACHED_BYTES_MAX = 2 * 1024 * 1024
 
-/** Up to this many loads are kept until their first read, whatever their size. */
+/** Up to this many loads stay in memory until they are first read, even beyond the size limit. */
 const WAITING_LOADS_MAX = 8
 
 /** Loaded ranges are indexed by log offset, in buckets of this size. */
@@ -100,7 +100,7 @@ export class LoadedRanges {
     for (const { load } of this.#rangesByBucket.get(indexBucketOf(offset)) ?? []) this.#drop(load)
   }
 
-  /** Returns the pages of a record, and of the upcoming ones that the same read can take. */
+  /** Returns the page ranges to load for a record, and for the following records that the same read can return. */
   plan(offset: number, bytes: number, upcoming: UpcomingRecords, limits: LoadLimits): PageRange[] {
     const log = this.#log
     const end = durableEndOfFile(log, offset)
@@ -163,7 +163,7 @@ export class LoadedRanges {
       for (const part of indexBucketsOf(range))
         this.#rangesByBucket.set(part, (this.#rangesByBucket.get(part) ?? new Set<LoadedRange>()).add(range))
     for (const oldest of this.#loads) {
-      if (this.#bytes <= KEPT_BYTES_MAX) break
+      if (this.#bytes <= CACHED_BYTES_MAX) break
       if (!oldest.isUsed && this.#loads.size <= WAITING_LOADS_MAX) continue
       this.#drop(oldest)
       if (oldest.bytes <= LOAD_BYTES_MAX) this.#spareBuffers.set(oldest.memory.length, oldest.memory)

@@ -26,15 +26,13 @@ export class LogDamage {
   /** Log data before this offset has expired at another replica or is in local segments, so it is not lost. */
   expiredEnd = 0
   readonly sorted = new MissingSorted()
-  /** Topics whose queues this store has deleted, although its master has them. The next start rebuilds them. */
+  /** Topics whose queues this slave has wrongly deleted: its master still has them. The next start rebuilds them. */
   undeleted: readonly string[] = []
   /** Whether the end of the log may be missing, for example after damage or a power loss. */
   isEndOpen = false
-  /**
-   * Whether a master with no sign of data loss waits for one slave, because its store may be a stale copy. Not saved.
-   */
+  /** Whether this master waits to compare its log end with one slave's, in case its store is a stale copy. */
   isEndUnchecked = false
-  /** Whether the recovery must set `isEndOpen`, whatever the files show. Set before the store opens. */
+  /** Forces recovery to assume that the end of the log may be missing. Set before the store opens. */
   startsWithOpenEnd = false
   /** Why the repair is stuck, and what the operator should do. Set by the repairer. */
   obstacle: string | undefined
@@ -46,8 +44,8 @@ export class LogDamage {
   /** Log files whose modification time may come from a repair instead of an append. */
   readonly #rewritten = new RangeSet()
   readonly #suspects: RangeSet
-  #isNeeded = false
-  /** The result of `missingDataKey` for the last saved state. */
+  #isRepairRequired = false
+  /** The saved list of missing segments and wrongly deleted topics, as a string for detecting changes. */
   #savedMissingDataKey: string
   #waitingSinceMs = 0
   #savedJson: string
@@ -84,14 +82,14 @@ export class LogDamage {
     return this.isWaiting ? this.#host.clock.monoMs() - this.#waitingSinceMs : 0
   }
 
-  /** Whether the queues or a master's state depend on an unrepaired range. Then the store must not accept messages. */
-  get isNeeded(): boolean {
-    return this.#isNeeded && this.isWaiting
+  /** Whether a pending repair must finish before the store accepts messages, because queues or state depend on it. */
+  get isRepairRequired(): boolean {
+    return this.#isRepairRequired && this.isWaiting
   }
 
   /** Whether this store must not serve as a master or leader before a repair of its log or segments. */
   get blocksMasterRole(): boolean {
-    return this.isNeeded || this.sorted.blocksMasterRole
+    return this.isRepairRequired || this.sorted.blocksMasterRole
   }
 
   get ranges(): readonly Range[] {
@@ -126,7 +124,7 @@ export class LogDamage {
     for (const part of this.lost.outside(range)) {
       if (!this.isWaiting) {
         this.#waitingSinceMs = this.#host.clock.monoMs()
-        this.#isNeeded = false
+        this.#isRepairRequired = false
         this.#host.log.warn(part, 'a part of the log is damaged or missing; asking the other replicas for it')
       }
       this.waiting.add(part)
@@ -146,12 +144,12 @@ export class LogDamage {
 
   /** Keeps this store from becoming master (`blocksMasterRole`) until all pending repairs are done. */
   requireRepair(): void {
-    this.#isNeeded = true
+    this.#isRepairRequired = true
     this.sorted.requireRepair()
     this.tryToSave()
   }
 
-  /** Called when a range is intact, or no longer a part of the log. */
+  /** Removes a range from the damage lists, because it is intact again or no longer part of the log. */
   delete(range: Range): void {
     this.waiting.delete(range)
     this.lost.delete(range)
@@ -191,11 +189,11 @@ export class LogDamage {
     for (const range of note.waiting) this.add(range)
     this.expiredEnd = note.expiredEnd
     this.isEndOpen = note.isEndOpen
-    this.#isNeeded = note.isNeeded
+    this.#isRepairRequired = note.isNeeded
     this.#savedJson = JSON.stringify(note)
   }
 
-  /** Whether the next start would find the present state. */
+  /** Whether the damage file on disk has the current damage state. */
   get isSaved(): boolean {
     return JSON.stringify(this.#state) === this.#savedJson
   }
@@ -221,14 +219,14 @@ export class LogDamage {
   }
 
   get #state(): DamageState {
-    const { expiredEnd, isEndOpen, isNeeded, lost, waiting } = this
+    const { expiredEnd, isEndOpen, isRepairRequired, lost, waiting } = this
     return {
       waiting: waiting.ranges,
       lost: lost.ranges,
       rewritten: this.#rewritten.ranges,
       suspects: this.#suspects.ranges,
       expiredEnd,
-      isNeeded,
+      isNeeded: isRepairRequired,
       isEndOpen,
       lacksSorted: this.sorted.isIncomplete,
       neededSorted: this.sorted.needed,

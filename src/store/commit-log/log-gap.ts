@@ -7,15 +7,15 @@ export const SECTOR_BYTES = 512
 /** This many consecutive zeros indicate a torn write: the numbers in a valid record header never have so many. */
 const TORN_ZEROS = 24
 
-/** Number of zeros that a record can begin with: its length is below 16 MiB, and mostly below 64 KiB. */
+/** Maximum number of zero bytes at the start of a valid record, which are the high bytes of its length field. */
 const LENGTH_ZEROS = 3
 
-/** Upper limit of lengths whose first byte is zero. */
+/** A record length below this value has zero as its first byte. */
 const LENGTH_MAX = 2 ** 24
 
 const READ_BYTES = 1024 * 1024
 
-/** Part of the log without a whole record, followed by whole records. */
+/** A damaged log range: it has no valid record, but valid records follow it. */
 export interface LogGap {
   readonly from: number
   /** Offset at which the log continues. */
@@ -27,11 +27,11 @@ export interface LogGap {
 
 /** Controls how a `LogWalk` handles damaged ranges (gaps). */
 export interface GapRule {
-  /** Log offset up to which there may be records. Read only when the walk finds something that is not a record. */
+  /** Log offset up to which the walk looks for valid records after damage. Read only once damage is found. */
   readonly end: number
-  /** Offset that the log is known to reach, so that its last records may be damaged too. Default: unknown. */
+  /** Known minimum length of the log: invalid data before it is damage, not the log's end. Default: unknown. */
   readonly knownEnd?: number
-  /** Called before `end` is read, if the walk finds bytes that are neither a whole record nor zeros. */
+  /** Called when the walk finds bytes that are neither a valid record nor zeros, before it looks for later records. */
   onBad?(offset: number): void
   /** Whether the walk skips this damaged range and continues after it. */
   passes(gap: LogGap): boolean
@@ -74,9 +74,8 @@ export function isTorn(files: FileSequence, { from, end }: LogGap): boolean {
 }
 
 /**
- * Whether a record is whole except for the first bytes of its length. These are at the end of a
- * sector that was saved before the record was written. They are too few to be recognised by their
- * zeros, because most lengths begin with zeros.
+ * Whether a record is valid except for the first bytes of its length field, which lie in a sector that a power loss
+ * left unwritten. They need this separate check, because most valid lengths also begin with zeros.
  */
 function hasTornLengthField(files: FileSequence, from: number, end: number, lostBytes: number): boolean {
   if (lostBytes > LENGTH_ZEROS) return false

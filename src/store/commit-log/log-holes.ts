@@ -49,13 +49,13 @@ export class LogHoles {
     return this.#starts.some((start) => physicalOffset >= start && physicalOffset < start + fileBytes)
   }
 
-  /** Like `has`, unless a repair may bring the record back. */
+  /** Whether the record at this offset was in a lost log file that no repair can bring back. */
   isLost(physicalOffset: number): boolean {
     return this.has(physicalOffset) && !this.#damage?.waiting.overlaps(physicalOffset, physicalOffset + 1)
   }
 
   /** Records a log file as lost, so that the next `load` replaces it with a placeholder. */
-  expect(start: number): void {
+  markFileLost(start: number): void {
     this.#save([...new Set([...(this.#file.read() ?? []), start])])
   }
 
@@ -67,12 +67,12 @@ export class LogHoles {
     this.#save(this.#starts.filter((each) => each !== start))
   }
 
-  /** Start of the first hole between two offsets. */
+  /** Start offset of the first lost log file between two offsets. */
   between(from: number, end: number): number | undefined {
     return this.#starts.find((start) => start >= from && start < end)
   }
 
-  /** Start and end of the hole that contains this offset. */
+  /** Start and end of the lost log file that contains this offset. */
   around(physicalOffset: number): { readonly start: number; readonly end: number } | undefined {
     if (!this.has(physicalOffset)) return undefined
     let start = this.#files.startOf(physicalOffset)
@@ -83,8 +83,8 @@ export class LogHoles {
   }
 
   /**
-   * Loads the files of the log, with blanks for lost ones.
-   * @param repairsFrom see `FileSequence.load`
+   * Loads the files of the log, with placeholders for lost ones.
+   * @param repairsFrom offset from which on files shortened or lost by a crash are filled with zeros
    * @param accepts whether one more file may be missing
    * @param known a part of the log whose files are created or extended if necessary
    * @throws MqError storeUnreadable
@@ -100,7 +100,7 @@ export class LogHoles {
     // Restored files leave the list, so that an operator must accept a second loss again.
     if (this.#starts.some((start) => this.#isRestored(start)))
       this.#save(this.#starts.filter((start) => !this.#isRestored(start)))
-    // Rewrite each placeholder: a kill may have come between creating the file and writing its blank.
+    // Rewrite each placeholder file, because a kill may have left it without its end-of-file marker.
     for (const start of this.#starts) this.#writePlaceholder(start)
   }
 

@@ -17,10 +17,10 @@ const ALL_PAGES = -1
 /** Maximum number of blocks that one read may load synchronously. */
 const SYNC_BLOCKS_MAX = 16
 
-/** Maximum total size of the ranges that one read loads synchronously. It has room for a body of 1 MiB. */
+/** Maximum bytes that one read loads synchronously outside the block cache. Enough for a 1 MiB body. */
 const SYNC_RANGES_BYTES_MAX = 1152 * 1024
 
-/** Maximum number of ranges that one read loads synchronously without their blocks. */
+/** Maximum number of log ranges that one read loads synchronously, bypassing the block cache. */
 const SYNC_RANGES_MAX = 48
 
 /**
@@ -43,21 +43,18 @@ export class LogReader {
   readonly #loadedRanges: LoadedRanges
   #syncRangesLeft = 0
   #syncBlocksLeft = 0
-  /** Buffer for the ranges that this read has loaded without their blocks. Allocated lazily and reused. */
+  /** Buffer for the log ranges that this read has loaded outside the block cache. Allocated lazily and reused. */
   #rangeBuffer: Buffer | undefined
   #rangeBufferEnd = 0
   /** Memory in which the last record was found. The next record is most likely there too. */
   #lastBuffer: Buffer | undefined
-  /**
-   * Whether the last range comes from the tail's memory, as this process wrote it. Data from files
-   * may have changed since.
-   */
+  /** Whether the last located range is in the log's in-memory tail, so that no disk can have damaged it. */
   isFromTail = false
   /** Whether the whole range that was located last has matched the log's checksums. */
   isVerified = false
   /** The cached block that `#lastBuffer` belongs to; undefined if that buffer is in the in-memory tail. */
   #lastBlock: Block | undefined
-  /** Log offsets that `#lastBuffer` covers. They end early where the next block must be read ahead. */
+  /** First log offset of `#lastBuffer`. Its end (`#lastBufferEnd`) can be set early to trigger read-ahead. */
   #lastBufferFrom = 0
   #lastBufferEnd = 0
 
@@ -107,7 +104,7 @@ export class LogReader {
     this.isFromTail = chunk !== undefined
     this.isVerified = !chunk
     if (chunk) {
-      // A range of several records may continue in the next chunk.
+      // Give up if the range crosses the end of this memory chunk, as a range of several records can.
       if (offset + bytes > chunk.base + chunk.used) return false
       slices.add(chunk.buffer, offset - chunk.base, offset - chunk.base + bytes)
       this.#setLastBuffer(chunk.buffer, chunk.base, chunk.base + chunk.used, undefined)
@@ -172,7 +169,7 @@ export class LogReader {
     return true
   }
 
-  /** Whether a record in a range that was read must not be used, although it may pass its own check. */
+  /** Whether the block checksums have shown a record in this range to be damaged, even if its own CRC matches. */
   isDamaged(offset: number, bytes: number): boolean {
     return this.#log.files.isDamaged(offset, offset + bytes)
   }
@@ -247,7 +244,7 @@ export class LogReader {
     this.#loadedRanges.forget(offset)
   }
 
-  /** Remembers a block as `#lastBuffer`, only up to its middle if the reader is before it: read-ahead starts there. */
+  /** Makes a block the `#lastBuffer`. If the reader is in its first half, only that half, so read-ahead runs next. */
   #rememberBlock(block: Block, start: number, end: number): void {
     const { buffer, bytes } = block
     const middle = start + LOG_BLOCK_BYTES / 2
@@ -296,7 +293,7 @@ export class LogReader {
       this.#density.recordBlockLoad(block)
       return read.bytes >= bytes ? read : undefined
     } catch {
-      // The asynchronous load hits the same error and reports it.
+      // Ignore the read error: the asynchronous load that follows hits it again and reports it.
       return undefined
     }
   }
@@ -314,7 +311,7 @@ export class LogReader {
     try {
       if (this.#syncReadPolicy.run(() => files.readRawSync(run, from)) < run.length) return false
     } catch {
-      // The asynchronous load hits the same error and reports it.
+      // Ignore the read error: the asynchronous load that follows hits it again and reports it.
       return false
     }
     this.#syncRangesLeft--

@@ -49,7 +49,7 @@ export class LogRewriter {
   async #rewrite(): Promise<void> {
     const log = this.#log
     if (log.unwrittenBytes > 0) throw new MqError('busy', 'the log is still being written')
-    // Save a copy first. This also proves that the device accepts these bytes before the log is changed.
+    // Back up the unsynced bytes first. This also proves that the disk works before the log is changed.
     await this.#copy.save(log.unsaved)
     this.#throwIfStopped()
     log.writeAgain()

@@ -16,7 +16,7 @@ const HEAD_BYTES = 8
 export class LogWalk {
   /** The current record. Valid until the next call of `next`. */
   readonly record = new RecordScan()
-  /** End offset of the last whole record. */
+  /** Log offset after the last valid record found so far. */
   end: number
   recordCount = 0
   /** Whether the walk ended at bytes that are not a record, as opposed to zeros or the end of the files. */
@@ -43,15 +43,15 @@ export class LogWalk {
   }
 
   /**
-   * Moves to the next whole record. Returns false at the end of the walk.
+   * Moves to the next valid record. Returns false at the end of the walk.
    * @throws the disk's error
    */
   next(): boolean {
     while (this.#files.has(this.end)) {
       const ahead = this.#bufferAt + this.#bytes - this.end
-      if (ahead < HEAD_BYTES && this.end + ahead < this.#fileEnd) this.#fill(this.#readBytes)
+      if (ahead < HEAD_BYTES && this.end + ahead < this.#fileEnd) this.#fillBuffer(this.#readBytes)
       const kind = this.record.read(this.#buffer, this.end - this.#bufferAt, this.#bytes, this.end)
-      const reason = kind === 'message' ? this.#hiddenDamage() : this.#continueFrom(kind)
+      const reason = kind === 'message' ? this.#hiddenDamage() : this.#handleNonRecord(kind)
       if (kind === 'message' && reason === undefined) {
         this.end += this.record.bytes
         this.recordCount++
@@ -72,7 +72,7 @@ export class LogWalk {
     return this.#files.isDamaged?.(end, end + record.bytes) ? WRONG_CHECKSUM : undefined
   }
 
-  /** Continues with the next whole record, if there is one and the rule allows it. */
+  /** Skips damage and continues at the next valid record, if there is one and the `GapRule` allows it. */
   #skipGap(reason: string): boolean {
     const from = this.end
     const gaps = this.#gaps
@@ -93,7 +93,7 @@ export class LogWalk {
     return true
   }
 
-  /** Whether a whole record, the blank at the end of the file, or the next file begins here. */
+  /** Whether a valid record, an end-of-file marker or the next file begins at this offset. */
   #isRecordBoundary(offset: number): boolean {
     const toFileEnd = this.#fileEnd - offset
     if (toFileEnd < HEAD_BYTES) return toFileEnd === 0
@@ -104,10 +104,10 @@ export class LogWalk {
   }
 
   /**
-   * Handles a position without a whole record.
+   * Handles a log position without a valid record.
    * @returns why the walk ends there; undefined when it continues
    */
-  #continueFrom(kind: Exclude<RecordKind, 'message'>): string | undefined {
+  #handleNonRecord(kind: Exclude<RecordKind, 'message'>): string | undefined {
     switch (kind) {
       case 'empty':
         return 'zeros'
@@ -160,11 +160,11 @@ export class LogWalk {
     const needed = Math.max(this.record.bytes, HEAD_BYTES)
     if (this.end + needed > this.#fileEnd) return false
     const hadAll = this.#bufferAt + this.#bytes >= this.end + needed
-    this.#fill(Math.max(needed, this.#readBytes))
+    this.#fillBuffer(Math.max(needed, this.#readBytes))
     return !hadAll && this.#bytes >= needed
   }
 
-  #fill(bytes: number): void {
+  #fillBuffer(bytes: number): void {
     const wanted = Math.min(bytes, this.#fileEnd - this.end)
     if (this.#buffer.length < wanted) this.#buffer = Buffer.allocUnsafe(wanted)
     this.#bufferAt = this.end

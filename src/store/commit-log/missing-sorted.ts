@@ -1,12 +1,10 @@
 import type { SortedRange } from './damage-file.ts'
 
-/**
- * Tracks the segment records that this replica must fetch from others. `LogDamage` saves `isIncomplete` and `needed`.
- */
+/** Tracks which segment records this replica lacks and must fetch from other replicas. */
 export class MissingSorted {
   /** Whether this store's segments may lack records from before its log start that other replicas have. */
   isIncomplete = false
-  /** Whether copying segments has nearly filled the disk. Dead records are then freed until the copy is complete. */
+  /** Whether copying segments has nearly filled the disk, so that deleted records are freed until the copy is done. */
   needsSpace = false
   /** Returns the damaged segment ranges that another replica may still repair. Set by the segment repairer. */
   waiting: () => readonly SortedRange[] = () => []

@@ -16,14 +16,14 @@ const QUEUE_SHARE_MIN = 7 / 8
 /** Loading a whole block for one queue pays off only if the queue has at least this many records in it. */
 const BLOCK_RECORDS_MIN = 2
 
-/** A topic's queues count as read in lockstep after this many queue switches, each within the distance below. */
+/** A topic's queues count as read in lockstep once reads at nearby log offsets have switched queue this often. */
 const QUEUE_SWITCHES_MIN = 8
 const SWITCH_DISTANCE_BYTES_MAX = 6 * 1024 * 1024
 
 /** Number of queue entries sampled to estimate a queue's fraction of the log. */
 const SAMPLE_ENTRIES = 256
 
-/** A block is loaded whole once its reader has changed this often, because so many page reads cost about as much. */
+/** A block is loaded whole once the topic or queue reading it has changed this often: single pages then cost more. */
 const READER_CHANGES_MIN = 8
 
 /** Number of blocks for which reader changes are counted at a time. */
@@ -34,8 +34,8 @@ interface DensityEstimate {
   readonly from: number
   readonly end: number
   /**
-   * `interleaved`: big records of a dense topic. `thin`: small ones of a dense topic with many queues. For both,
-   * blocks pay off only while the queues are read in step.
+   * How the queue's records lie in the log. In a topic that fills much of the log, `interleaved` means big records and
+   * `thin` small ones in many queues. For both, reading whole blocks pays off only if the queues are read in lockstep.
    */
   readonly kind: 'dense' | 'interleaved' | 'thin' | 'sparse'
 }
@@ -51,7 +51,7 @@ export class ReadDensity {
   readonly #topicMessageCounts = new WeakMap<object, { readonly count: number; usesLeft: number }>()
   readonly #queueSwitches = new WeakMap<object, { queue: ReadQueue; offset: number; count: number }>()
   readonly #blockReaders = new Map<number, { block: number; reader: object | undefined; changes: number }>()
-  /** The reader in the last `isScattered` call: the queue if it has few records per block, else its topic. */
+  /** The topic, or the queue if it has few records per block, that the last `isScattered` call was about. */
   #reader: object | undefined
 
   constructor(upcoming: UpcomingRecords, blockBytes: number) {
@@ -59,7 +59,7 @@ export class ReadDensity {
     this.#blockBytes = blockBytes
   }
 
-  /** Whether the upcoming records from this position on are too far apart for blocks. */
+  /** Whether the next records to read are so far apart in the log that loading whole blocks would be wasteful. */
   isScattered(offset: number, logEnd: number): boolean {
     const { queue } = this.#upcoming
     if (!queue) return false
@@ -123,7 +123,7 @@ export class ReadDensity {
     return { from, end, kind: this.#kindInDenseTopic(bytes / count, share) }
   }
 
-  /** @param share the queue's fraction of the log's bytes */
+  /** Classifies a queue whose topic fills much of the log. @param share the queue's fraction of the log's bytes */
   #kindInDenseTopic(recordBytes: number, share: number): DensityEstimate['kind'] {
     if (recordBytes >= BIG_RECORD_BYTES) return share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense'
     const recordsPerBlock = (share * this.#blockBytes) / recordBytes

@@ -47,7 +47,7 @@ export class SyncFailureMark {
     }
   }
 
-  /** Called when all data is written again and durable. */
+  /** Deletes the marker file. Called once the data of the failed sync is rewritten and durable. */
   clear(): void {
     if (this.isSet) this.#disk.unlinkSync(this.#path)
   }

@@ -14,9 +14,9 @@ describe('TailMemory', () => {
   it('keeps all chunks that are not durable, and drops the excess once they are', () => {
     const tail = withUnsaved(5)
     assert.equal(tail.bytes, 5 * 1024)
-    tail.saved(1500)
+    tail.onSynced(1500)
     assert.deepEqual([tail.bytes, tail.find(1023), tail.find(1024)?.base], [4 * 1024, undefined, 1024])
-    tail.saved(5 * 1024)
+    tail.onSynced(5 * 1024)
     assert.equal(tail.bytes, 2048)
     assert.equal(tail.find(3 * 1024)?.base, 3 * 1024)
   })
@@ -29,9 +29,9 @@ describe('TailMemory', () => {
       const chunk = tail.begin(index * bytes, bytes, 0)
       chunk.used = chunk.buffer.fill(index).length
     }
-    tail.saved(16 * bytes)
+    tail.onSynced(16 * bytes)
     assert.equal(freed.size, 0)
-    tail.saved(17 * bytes)
+    tail.onSynced(17 * bytes)
     assert.deepEqual([freed.size, tail.bytes], [2, 3 * bytes])
     for (const index of [14, 15, 16])
       assert(tail.find(index * bytes)?.buffer.equals(Buffer.alloc(bytes, index)))
@@ -41,7 +41,7 @@ describe('TailMemory', () => {
     const reusedAfter = (durableEnd: number): number => {
       const tail = withUnsaved(60)
       const before = new Set(tail.between(0, 60 * 1024).map(({ buffer }) => buffer))
-      tail.saved(durableEnd)
+      tail.onSynced(durableEnd)
       const later = Array.from({ length: 60 }, (_, index) => tail.begin(1024 * (60 + index), 100, 0))
       return later.filter(({ buffer }) => before.has(buffer)).length
     }
@@ -61,7 +61,7 @@ describe('TailMemory', () => {
     const tail = withUnsaved(1)
     const newest = tail.begin(1024, 10_000, 0)
     newest.used = 10
-    tail.saved(1034)
+    tail.onSynced(1034)
     assert.equal(tail.newest, newest)
     assert.equal(tail.bytes, 10_000)
   })

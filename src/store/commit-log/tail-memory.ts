@@ -2,7 +2,7 @@ import { type Buffers, NEW_BUFFERS } from '../../base/buffers.ts'
 
 /** Part of the log's tail in memory: bytes of one CommitLog file, from `base` on. */
 export interface TailChunk {
-  /** The chunk's memory. `TailMemory.saved` can replace it with another buffer after a datasync. */
+  /** The chunk's memory. `TailMemory.onSynced` can replace it with another buffer after a datasync. */
   buffer: Buffer
   /** Log offset of its first byte. */
   readonly base: number
@@ -13,8 +13,8 @@ export interface TailChunk {
 /** Default size of a chunk, if the memory has room for several. A larger message gets a chunk of its own. */
 export const TAIL_CHUNK_BYTES = 1024 * 1024
 
-/** Number of free chunks that may always be kept for reuse: a datasync frees many at once. */
-const SPARES_KEPT = 16
+/** Number of free chunks that may always be kept for reuse, because a datasync frees many at once. */
+const SPARE_CHUNKS_KEPT = 16
 
 /**
  * The newest bytes of the log, as a list of chunks. Messages are encoded here, written to disk from
@@ -26,7 +26,7 @@ const SPARES_KEPT = 16
 export class TailMemory {
   readonly #bytesMax: number
   readonly #chunkBytes: number
-  /** Oldest first. Each chunk follows the one before, except for the unused rest of a file. */
+  /** The chunks, oldest first. They are contiguous in the log, except for the unused end of a log file. */
   readonly #chunks: TailChunk[] = []
   #bytes = 0
   readonly #spareBuffers: Buffer[] = []
@@ -69,7 +69,7 @@ export class TailMemory {
     this.#largeBuffers.release(buffer)
   }
 
-  /** Like `begin`, with a buffer from `lend`. */
+  /** Starts a new chunk at log offset `base`, with a buffer that `lend` has returned. */
   adopt(base: number, buffer: Buffer, durableEnd: number): TailChunk {
     this.#evictDurableChunks(durableEnd, this.#chunkBytes)
     const chunk = { buffer, base, used: 0 }
@@ -79,20 +79,19 @@ export class TailMemory {
   }
 
   /**
-   * Called when the device has the bytes up to `durableEnd`. Drops the chunks that were kept only
-   * for that.
+   * Called when the log is synced up to `durableEnd`. Drops the chunks that were kept only until then.
    *
-   * While more bytes wait for the next datasync, all of these chunks are reused. New ones would cost
-   * page faults, and V8 would mark its whole heap again and again to free the old ones.
+   * While more bytes wait for the next datasync, all of these chunks are reused. New ones would cost page faults, and
+   * V8 would mark its whole heap again and again to free the old ones.
    */
-  saved(durableEnd: number): void {
+  onSynced(durableEnd: number): void {
     const spares = this.#spareBuffers
     const before = spares.length
     this.#evictDurableChunks(durableEnd, 0)
     const { newest } = this
     const isBusy = newest !== undefined && newest.base + newest.used > durableEnd
     const needed = isBusy ? 2 * (spares.length - before) : 0
-    spares.length = Math.min(spares.length, Math.max(needed, SPARES_KEPT))
+    spares.length = Math.min(spares.length, Math.max(needed, SPARE_CHUNKS_KEPT))
     this.#releaseBurstMemory(durableEnd)
   }
 

@@ -113,7 +113,7 @@ export class UnsavedCopy {
     }
   }
 
-  /** Whether there is a copy with all its parts. */
+  /** Whether a copy of the unsynced log bytes exists and is complete. */
   get isWhole(): boolean {
     const file = this.#open()
     if (!file) return false

@@ -13,7 +13,7 @@ const READ_BYTES = 4 * 1024 * 1024
 
 const OWN_OFFSET_AT = 28
 
-/** Files of a log, or a copy of a part of it. */
+/** Read access to the bytes of a log: its files, or a copy of a part of them. */
 export type LogBytes = Pick<FileSequence, 'fileBytes' | 'has' | 'readSync' | 'startOf'> &
   Partial<Pick<FileSequence, 'isDamaged'>>
 
@@ -21,9 +21,9 @@ export type LogBytes = Pick<FileSequence, 'fileBytes' | 'has' | 'readSync' | 'st
 const STEP_BYTES = 64 * 1024
 
 /**
- * Finds the start of the first whole record between `from` and `end`, at any position: a whole
- * record contains its own offset, and has a CRC.
- * @returns `end` when there is none
+ * Finds the first valid record between `from` and `end`, trying every byte position. A valid record contains its own
+ * log offset and has a matching CRC.
+ * @returns its offset, or `end` when there is none
  */
 export function nextValidRecordOffset(files: LogBytes, from: number, end: number): number {
   const buffer = Buffer.allocUnsafe(
@@ -78,7 +78,7 @@ export function lastValidRecord(
   return undefined
 }
 
-/** Whether the file of this offset has only a blank: the placeholder for a file lost here or at the source replica. */
+/** Whether this offset's log file is the placeholder for a lost file: it has only an end-of-file marker. */
 export function isBlankFile(files: LogBytes, offset: number): boolean {
   return isBlankAt(files, files.startOf(offset))
 }
@@ -91,7 +91,7 @@ export function isBlankAt(files: LogBytes, start: number): boolean {
   return int32At(head, 0) === restBytes && int32At(head, MAGIC_AT) === RecordMagic.BLANK
 }
 
-/** Size of the whole record that begins here; 0 if there is none. */
+/** Size of the valid record that begins at this log offset; 0 if there is none. */
 export function validRecordSizeAt(files: LogBytes, start: number): number {
   const fileEnd = files.startOf(start) + files.fileBytes
   const head = Buffer.alloc(OWN_OFFSET_AT + 8)

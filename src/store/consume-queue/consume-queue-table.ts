@@ -17,7 +17,7 @@ import { orIfUnreadable } from './unreadable-queues.ts'
  * From this many open queues on, a topic's folder is listed once. Most queues of a large topic have no files, and the
  * list saves a disk lookup for each.
  */
-const QUEUES_TO_LIST = 16
+const FOLDER_LISTING_THRESHOLD = 16
 
 /** All queues of one topic, and data derived from its name. */
 export interface TopicQueues extends ArrivalSource {
@@ -26,9 +26,9 @@ export interface TopicQueues extends ArrivalSource {
   readonly topicBytes: Buffer
   /** Hash of the prefix `topic#`, from which the hashes for the key index are computed. */
   readonly keyHash: number
-  /** By queue id, with holes for queues that were never used. */
+  /** The topic's queues by queue id. Queues that were never used are undefined. */
   readonly queues: (ConsumeQueue | undefined)[]
-  /** Number of queues, without the holes. */
+  /** Number of defined elements in `queues`. */
   queueCount: number
   /** Ids of the queues that had a folder when the topic's folder was listed. Only set for topics with many queues. */
   idsOnDisk: ReadonlySet<number> | undefined
@@ -52,7 +52,7 @@ export class ConsumeQueueTable {
   readonly #disk: Disk
   readonly #log: QueueLog
   readonly #topics = new Map<string, TopicQueues>()
-  /** For each topic, the ids of the queues that had a folder when `finderOf` first listed it. */
+  /** Cached folder listings: for each topic, the ids of the queues that had a folder when it was first listed. */
   readonly #listedQueueIds = new WeakMap<TopicQueues, ReadonlySet<number>>()
   #nextId = 0
 
@@ -113,7 +113,7 @@ export class ConsumeQueueTable {
     return queue
   }
 
-  /** Whether a queue has never had a message. Always false unless many queues of the topic are in memory. */
+  /** Whether a queue is known never to have had a message. Known only for topics with many queues in memory. */
   isUnused(topic: TopicQueues, queueId: number): boolean {
     return topic.queues[queueId] === undefined && !this.#mayHaveFiles(topic, queueId)
   }
@@ -126,12 +126,12 @@ export class ConsumeQueueTable {
 
   /** Returns false if the topic has many queues and this one has no folder. Only an open queue creates its folder. */
   #mayHaveFiles(topic: TopicQueues, queueId: number): boolean {
-    if (topic.queueCount < QUEUES_TO_LIST) return true
+    if (topic.queueCount < FOLDER_LISTING_THRESHOLD) return true
     topic.idsOnDisk ??= new Set(this.folders.queueIdsOnDisk(topic.topic))
     return topic.idsOnDisk.has(queueId)
   }
 
-  /** Like `queue`, for a queue whose records are dispatched again from this one on. */
+  /** Returns the queue, opened so that recovery can rebuild its entries from this record on. */
   queueAt(topic: TopicQueues, queueId: number, record: EntryPlace): ConsumeQueue {
     const queue = topic.queues[queueId] ?? this.#createQueue(topic, queueId)
     // Avoid the closure if the queue is open, because recovery calls this for every record.
@@ -152,7 +152,7 @@ export class ConsumeQueueTable {
       this.#disk.statSync(this.folders.dirOf(topic, queueId)),
     )
     if (stat) return this.queue(this.topic(topic), queueId)
-    // If the topic's path is a file, the lookup above finds nothing. Listing it throws the proper error.
+    // List the path if it is a file instead of a folder, so that the disk throws the proper error.
     if (this.#disk.statSync(this.folders.folderOf(topic))?.isDirectory === false)
       this.folders.queueIdsOnDisk(topic)
     return this.#hadMessages(topic, queueId) ? this.queue(this.topic(topic), queueId) : undefined
@@ -166,7 +166,7 @@ export class ConsumeQueueTable {
   }
 
   /**
-   * Moves a queue's end to just after an expired message, unless it has messages in the log, confirmed or not.
+   * Advances a queue's end past an expired message, unless the queue has any message in the log.
    * @returns whether its end has changed
    */
   continueAt(queue: ConsumeQueue, { lastRecordAt, queueOffset }: QueueEnd): boolean {
@@ -186,23 +186,22 @@ export class ConsumeQueueTable {
   }
 
   /**
-   * Returns `existing` for many queues of a topic. It lists the topic's folder at most once, instead
-   * of looking for the folder of each queue that has never had a message. The list stays valid, because
-   * only a queue in memory creates its folder.
+   * Returns a function that looks up many existing queues of a topic. It lists the topic's folder at most once, instead
+   * of looking for each queue's folder. The list stays valid, because only a queue in memory creates its folder.
    */
   finderOf(topic: string): (queueId: number) => ConsumeQueue | undefined {
     let onDisk: ReadonlySet<number> | undefined
     return (queueId) => {
       const queues = this.#topics.get(topic)
       if (queues?.queues[queueId]) return this.queue(queues, queueId)
-      onDisk ??= (queues && this.#listedQueueIds.get(queues)) ?? this.#list(topic, queues)
+      onDisk ??= (queues && this.#listedQueueIds.get(queues)) ?? this.#listQueueIds(topic, queues)
       return onDisk.has(queueId) || this.#hadMessages(topic, queueId)
         ? this.existing(topic, queueId)
         : undefined
     }
   }
 
-  #list(topic: string, queues: TopicQueues | undefined): ReadonlySet<number> {
+  #listQueueIds(topic: string, queues: TopicQueues | undefined): ReadonlySet<number> {
     const hasFolder = this.#disk.statSync(this.folders.folderOf(topic)) !== undefined
     const ids = hasFolder ? new Set(this.folders.queueIdsOnDisk(topic)) : NO_IDS
     if (queues) this.#listedQueueIds.set(queues, ids)
@@ -265,7 +264,7 @@ export class ConsumeQueueTable {
     return ends
   }
 
-  /** Topics for which `topic` was called, whether they have queues or not. */
+  /** Names of the topics that are loaded in this table, whether they have queues or not. */
   namesInMemory(): Iterable<string> {
     return this.#topics.keys()
   }

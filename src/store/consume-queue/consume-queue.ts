@@ -28,7 +28,7 @@ const TAIL_ENTRIES_MAX = 1024
 /** From this capacity on, a full in-memory ring drops its older half even if the files are not synced yet. */
 const UNSYNCED_ENTRIES_MAX = 64 * 1024
 
-/** Accepts any short or missing queue file. It is filled with zeros, which readers repair from the log. */
+/** Rule that tolerates any short or missing queue file. The file is zero-filled, and repaired from the log. */
 const ANY_HOLES: HoleRule = { has: () => true, accepts: () => true }
 
 export type QueueLog = LogOfQueues<ConsumeQueue>
@@ -65,7 +65,7 @@ export class ConsumeQueue implements ArrivalSource {
   maxOffset = 0
   /** Store time of the last message dispatched since the start; 0 when there was none. */
   lastStoreTimestampMs = 0
-  /** This queue's in-memory state of the `TimeIndex`, which alone manages it. */
+  /** This queue's part of the time index. Only `TimeIndex` uses it. */
   times: QueueTimes | undefined
   readonly #log: QueueLog
   #isOpen = false
@@ -73,7 +73,7 @@ export class ConsumeQueue implements ArrivalSource {
   #logStart = 0
   /** The log's `minOffset` at the time `#logStart` was computed; -1 if `#logStart` must be recomputed. */
   #logStartComputedAt = -1
-  /** Log offset of the last entry's record, while no entry is in memory; -1 if there is none, or if it is unknown. */
+  /** Log offset of the last entry's record, for use when no entry is in memory; -1 if none or unknown. */
   #lastRecordAt = -1
   /** Entries below this offset are in the files. */
   flushedOffset = 0
@@ -139,7 +139,7 @@ export class ConsumeQueue implements ArrivalSource {
    */
   open(): void {
     if (this.#isOpen) return
-    this.#load()
+    this.#loadFiles()
     const isHeld = (entry: QueueEntry | undefined): boolean => this.#isRecordInLog(entry)
     const endFound = findEnd(this, this.#log, isHeld)
     const endNoted = this.#log.savedEnd(this)?.queueOffset ?? 0
@@ -152,15 +152,15 @@ export class ConsumeQueue implements ArrivalSource {
     this.#setEnd(end)
     if (last && last.bytes !== FILLER_SIZE) this.#lastRecordAt = last.physicalOffset
     this.#isOpen = true
-    // Data that the device has lost looks like the end of the queue, and the saved end may be too early. So rebuild the
-    // rest from the log.
+    // If the disk has lost data here, the queue may be longer than it seems and than its saved end. So rebuild the rest
+    // from the log.
     if (this.files.hasLost(this.maxOffset * CQ_ENTRY_BYTES))
       this.#dispatchAgain(Math.max(this.#lastRecordAt, this.#log.minOffset))
-    // During recovery, the missing records are dispatched anyway.
+    // Restore the missing entries, unless recovery is running and will dispatch their records anyway.
     else if (!this.#log.isRecovering) this.#restoreMissingEntries()
   }
 
-  /** Like `open`, for a queue without files. */
+  /** Opens a queue that is known to have no files, without reading the disk. */
   openEmpty(): void {
     if (this.#isOpen) return
     this.#setEnd(0)
@@ -175,9 +175,7 @@ export class ConsumeQueue implements ArrivalSource {
       this.#restoreMissingEntries()
   }
 
-  /**
-   * Like `completeBefore`, if the saved end's record was truncated. Records before `deletedEnd` are of a deleted topic.
-   */
+  /** Adds the missing entries of records before `scannedFrom`. Skips those of a deleted topic, before `deletedEnd`. */
   completeBetween(deletedEnd: number, scannedFrom: number): void {
     const from = Math.max(this.lastRecordAt, deletedEnd)
     if (from < scannedFrom) this.#dispatchAgain(from, scannedFrom)
@@ -188,12 +186,12 @@ export class ConsumeQueue implements ArrivalSource {
     return this.maxOffset > this.tail.from ? this.tail.recordAt(this.maxOffset - 1) : this.#lastRecordAt
   }
 
-  /** First offset on this machine, in segments or in the log. Clients begin at `QueueView.start`. */
+  /** First queue offset stored on this machine, in segments or in the log. The bucket may have earlier ones. */
   get localStart(): number {
     return this.#log.sealed.startOf(this)
   }
 
-  /** Offsets before this one are read from segments, where gaps can occur. 0 if no segment knows this queue. */
+  /** Queue offset at which this queue's records in segments end; 0 if it has none. Earlier offsets can have gaps. */
   get sealedEnd(): number {
     return this.#log.sealed.endOf(this)
   }
@@ -203,10 +201,10 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#log.sealed.decidedEndOf(this)
   }
 
-  /** First offset whose message is still in the log, else `maxOffset`. */
+  /** First queue offset whose message is still in the log; the end of the queue if there is none. */
   get logStart(): number {
     this.open()
-    if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
+    if (!this.#isStartChecked && !this.#log.isRecovering) this.#restoreLostFirstFiles()
     const logMin = this.#log.minOffset
     if (this.#logStartComputedAt !== logMin) {
       this.#logStart = findStart(this, this.#log)
@@ -216,9 +214,9 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   /**
-   * Appends the entry of offset `maxOffset`.
-   * @param count offsets of a batch, whose tags code is `ANY_TAG`
-   * @throws MqError internal for any other offset: entries are never appended after a gap (R2)
+   * Appends an entry at the end of the queue.
+   * @param count number of messages: more than 1 for a batch, whose tags code is `ANY_TAG`
+   * @throws MqError internal if `queueOffset` is not `maxOffset`, because a queue must have no gaps
    */
   append(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number, count = 1): void {
     if (queueOffset !== this.maxOffset) {
@@ -238,16 +236,16 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   /**
-   * Like `open`, for a queue whose records are dispatched again from this one on. What its files
-   * have from there on is written again, because it may not be durable.
+   * Opens the queue so that recovery can dispatch its records again from this one on. The entries in its files from
+   * there on are rewritten, because they may not be durable.
    */
   openAt({ physicalOffset, queueOffset }: EntryPlace): void {
     if (this.#isOpen) return
-    this.#load()
+    this.#loadFiles()
     const isJoint =
       queueOffset > beginOf(this) ? this.#hasValidEntryEndingAt(queueOffset) : queueOffset === beginOf(this)
     const noted = this.#log.savedEnd(this)
-    // The saved end contradicts this offset. The next record shows whether it is damaged or the queue restarted.
+    // Check whether the record's offset is below the queue's saved end: it is then damaged, or the queue restarted.
     const isBehind =
       noted !== undefined && noted.lastRecordAt < physicalOffset && noted.queueOffset > queueOffset
     if (!isJoint || isBehind) {
@@ -433,12 +431,12 @@ export class ConsumeQueue implements ArrivalSource {
     return offset < this.sealedEnd ? this.#log.sealed.entrySync(this, offset) : this.logEntry(offset)
   }
 
-  /** Like `entrySync`, but returns an estimate instead of reading from a segment. */
+  /** Returns the entry of a queue offset, but only an estimate if reading it would need a segment. */
   roughEntry(offset: number): EntryFields | undefined {
     return offset < this.sealedEnd ? this.#log.sealed.roughEntry(this, offset) : this.logEntry(offset)
   }
 
-  /** Like `entrySync`, without segments. */
+  /** Reads the entry of a queue offset from memory or the queue's files. Does not look in segments. */
   logEntry(queueOffset: number): QueueEntry | undefined {
     if (queueOffset < this.logStart || queueOffset >= this.maxOffset) return undefined
     return entryOf(this, queueOffset)
@@ -452,15 +450,15 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#log.sealed.firstWhere(this, fulfils)
   }
 
-  #load(): void {
+  #loadFiles(): void {
     this.files.load(this.#log.isRecovering ? 0 : undefined, ANY_HOLES)
   }
 
   /** Restores lost first files. Normally the first file begins at offset 0, with fillers or with expired entries. */
-  #checkStart(): void {
+  #restoreLostFirstFiles(): void {
     const first = this.files.firstOffset > 0 ? this.entries.at(beginOf(this)) : undefined
     if (first && isPlausibleEntry(first, this.#log)) {
-      // A batch can begin in the previous queue file; then the search must include its record.
+      // If the first entry is a batch that began in the lost file, include its record in the range to restore.
       const to = first.physicalOffset + (first.queueOffset < beginOf(this) ? first.bytes : 0)
       if (to > this.#log.minOffset) this.#log.restoreStart(this, to)
     }
@@ -524,7 +522,7 @@ export class ConsumeQueue implements ArrivalSource {
     if (entry.bytes === FILLER_SIZE) return true
     const noted = this.#log.savedEnd(this)
     const savedEnd = noted?.lastRecordAt === entry.physicalOffset ? noted.queueOffset : undefined
-    // An expired record cannot be read, so only the saved end can expose wrong offsets in its entry.
+    // An expired record cannot be read, so check the entry's offsets against the queue's saved end instead.
     const isLonger = savedEnd !== undefined && savedEnd < endOf(entry)
     if (isLonger && (entry.tagsCode === ANY_TAG || followsGap(this, entry))) return false
     return this.#log.holds(this, entry, savedEnd === endOf(entry))
@@ -593,7 +591,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.#setEnd(queueOffset)
   }
 
-  /** Like `#cutTo`, for any offset. A batch that reaches beyond the offset has a damaged count, and is shortened. */
+  /** Truncates the queue at any offset. A batch that reaches beyond it has a damaged count, and is shortened. */
   #cutBefore(end: number): void {
     const last = end > beginOf(this) ? entryOf(this, end - 1) : undefined
     const first = last && endOf(last) > end ? Math.max(last.queueOffset, beginOf(this)) : end

@@ -30,7 +30,7 @@ export class EntryFiles {
   isNew = false
   /** Entries below this queue offset may point to damaged records, so their tags codes are unreliable. */
   unverifiedEnd = 0
-  /** Number of calls of `replaceFirst`, each of which moves entries to other slots. */
+  /** How often the first file was replaced by a compacted (packed) one, which moves entries to other slots. */
   packCount = 0
   readonly #files: FileSequence
   readonly #checksums: EntryChecksums
@@ -39,13 +39,13 @@ export class EntryFiles {
   /** Cache for `slotAfter`: the queue's end offset, and in `#endSlot` the slot after its last entry. */
   #endOffset = -1
   #endSlot = -1
-  /** Whether only zeros follow the last entry. */
+  /** Whether the file is known to have only zeros after the queue's last entry. */
   #isWiped = false
   /** First slots of the files that are known to be spread, that is to have one entry per queue offset. */
   #spreadFiles: Set<number> | undefined
   /** Start offsets of files with entries that no datasync has confirmed. */
-  #unsynced: Set<number> | undefined
-  #unwritten: UnwrittenSpreads | undefined
+  #unsyncedFiles: Set<number> | undefined
+  #unwrittenFiles: UnwrittenSpreads | undefined
   #openChecksumGroup: RunningChecksum | undefined
 
   constructor(files: FileSequence, checksums: EntryChecksums) {
@@ -54,12 +54,12 @@ export class EntryFiles {
   }
 
   get hasUnsynced(): boolean {
-    return this.#unsynced !== undefined && this.#unsynced.size > 0
+    return this.#unsyncedFiles !== undefined && this.#unsyncedFiles.size > 0
   }
 
-  /** Whether a spread file's new content is only in memory, because the disk was full. */
+  /** Whether a rewritten queue file's new content is only in memory, because the disk was full. */
   get hasUnwritten(): boolean {
-    return (this.#unwritten?.contents.size ?? 0) > 0
+    return (this.#unwrittenFiles?.contents.size ?? 0) > 0
   }
 
   /** Number of slots in a file. */
@@ -142,7 +142,7 @@ export class EntryFiles {
    */
   append(tail: QueueTail, from: number, end: number): number {
     if (!tail.hasBatches && this.#slotFor(from) === from) return this.#appendPlain(tail, from, end)
-    // Numbered entries take fewer slots, so wipe what an earlier queue of this name has left in the later slots.
+    // Wipe what a deleted queue of the same name has left, because batch entries do not overwrite every slot.
     if (!this.#isWiped && !this.#files.isEmpty) this.truncate(from)
     this.#isWiped = true
     this.hasNumbered = true
@@ -161,7 +161,7 @@ export class EntryFiles {
       const count = Math.min(to, fileFirst + this.fileSlots) - from
       this.spread(fileFirst)
       putInSlot(viewOf(scratch), 0, entry, from, fileFirst)
-      const unwritten = this.#unwritten?.from(from * CQ_ENTRY_BYTES)
+      const unwritten = this.#unwrittenFiles?.from(from * CQ_ENTRY_BYTES)
       if (unwritten) unwritten.fill(scratch, 0, count * CQ_ENTRY_BYTES)
       else this.#write(Buffer.alloc(count * CQ_ENTRY_BYTES, scratch), from)
       from += count
@@ -172,13 +172,13 @@ export class EntryFiles {
   truncate(queueOffset: number): void {
     const position = this.#slotFor(queueOffset) * CQ_ENTRY_BYTES
     if (queueOffset !== this.#endOffset) this.#cacheEnd(-1, -1)
-    this.#unwritten?.from(position)?.fill(0)
+    this.#unwrittenFiles?.from(position)?.fill(0)
     this.#files.truncate(position)
     this.#isWiped = true
     if (this.#files.has(position)) this.markUnsynced(this.#files.startOf(position))
   }
 
-  /** Replaces the first file by one with the result of `packSlots`. */
+  /** Replaces the first queue file with the compacted file at `path`, which has no expired entries. */
   replaceFirst(path: string): void {
     this.#files.replaceFirst(path)
     this.#spreadFiles?.delete(this.#files.firstOffset / CQ_ENTRY_BYTES)
@@ -195,18 +195,18 @@ export class EntryFiles {
   }
 
   markUnsynced(start: number): void {
-    this.#unsynced ??= new Set()
-    this.#unsynced.add(start)
+    this.#unsyncedFiles ??= new Set()
+    this.#unsyncedFiles.add(start)
   }
 
   /** Iterates over the files to sync and removes each from the list. */
   *startsToSync(): Generator<number> {
-    for (const start of [...(this.#unsynced ?? [])]) {
-      this.#unwritten?.write()
-      this.#unsynced?.delete(start)
+    for (const start of [...(this.#unsyncedFiles ?? [])]) {
+      this.#unwrittenFiles?.write()
+      this.#unsyncedFiles?.delete(start)
       if (this.#files.has(start)) yield start
     }
-    if (!this.hasUnsynced) this.#unsynced = undefined
+    if (!this.hasUnsynced) this.#unsyncedFiles = undefined
   }
 
   #cacheEnd(queueOffset: number, slot: number): void {
@@ -219,7 +219,7 @@ export class EntryFiles {
     return queueOffset === this.fileFirst(queueOffset) ? queueOffset : this.slotAfter(queueOffset)
   }
 
-  /** Like `searchSync`, but rejects a batch from an earlier file whose end contradicts the next entry. */
+  /** Finds the entry of a queue offset, but rejects a batch from an earlier file that overlaps the next entry. */
   #searchConsistent(queueOffset: number): QueueEntry | undefined {
     const { found, slot } = this.searchSync(queueOffset)
     if (!found || slot !== this.fileFirst(slot) || found.queueOffset >= slot) return found
@@ -243,7 +243,7 @@ export class EntryFiles {
     const content = Buffer.alloc(this.#files.fileBytes)
     this.#files.readSync(content, fileFirst * CQ_ENTRY_BYTES)
     const spread = spreadSlots(content, fileFirst)
-    // Reset the cached end even if the content stays the same, as when the disk has lost all numbered entries.
+    // Reset the cached end slot even if the content is unchanged: the disk may have zeroed all batch entries.
     this.#cacheEnd(-1, -1)
     if (!spread.equals(content)) {
       this.#isWiped = false
@@ -255,11 +255,11 @@ export class EntryFiles {
 
   /** Replaces a file's content. On a full disk it stays in memory for reads and repairs; appends and syncs fail. */
   #overwrite(start: number, content: Buffer): void {
-    this.#unwritten ??= new UnwrittenSpreads(this.#files)
-    this.#unwritten.contents.set(start, content)
+    this.#unwrittenFiles ??= new UnwrittenSpreads(this.#files)
+    this.#unwrittenFiles.contents.set(start, content)
     this.markUnsynced(start)
     try {
-      this.#unwritten.write()
+      this.#unwrittenFiles.write()
     } catch (error) {
       if (!isDiskFull(error)) throw error
     }
@@ -286,7 +286,7 @@ export class EntryFiles {
     return next
   }
 
-  /** Writes to one file. A batch has an entry in each file with some of its offsets. */
+  /** Encodes and appends entries to one file. A batch that spans several files gets an entry in each. */
   #appendEncoded(tail: QueueTail, from: number, end: number): number {
     const fileFirst = this.fileFirst(from)
     const fileEnd = fileFirst + this.fileSlots
@@ -314,7 +314,7 @@ export class EntryFiles {
 
   /** Creates the file of a slot if needed. The first file of a queue gets filler entries before that slot. */
   #ensureFile(slot: number): void {
-    this.#unwritten?.write()
+    this.#unwrittenFiles?.write()
     if (slot * CQ_ENTRY_BYTES < this.#files.endOffset) return
     const isFirst = this.#files.isEmpty
     const file = this.#files.create(this.fileFirst(slot) * CQ_ENTRY_BYTES)
@@ -323,7 +323,7 @@ export class EntryFiles {
     writeAll(file, fillerEntries((slot % this.fileSlots) * CQ_ENTRY_BYTES), 0)
   }
 
-  /** Adds the entries of one write to `EntryChecksums`, except for groups with slots below `doubtedSlot`. */
+  /** Checksums the entries of one write. Skips groups with a slot below `doubtedSlot`, which may be wrong. */
   #addChecksums(written: Buffer, slot: number, doubtedSlot: number, endsFile = false): void {
     const first = slot < doubtedSlot ? groupEnd(doubtedSlot - 1, this.fileSlots) : slot
     const entries = written.subarray((first - slot) * CQ_ENTRY_BYTES)

@@ -29,7 +29,7 @@ export async function packSlots(kept: KeptSlots, slices: WorkSlices): Promise<Bu
     if (slices.isDue()) await slices.pause()
     const entry = entryInSlot(content, at, firstSlot + at / CQ_ENTRY_BYTES, fileFirst)
     const { bytes, queueOffset, tagsCode } = entry
-    // A spread file repeats a batch's entry for each of its offsets. Skip the repetitions.
+    // Skip repeated entries: a file that was expanded for repair repeats a batch's entry for each of its offsets.
     if (endOf(entry) === next) continue
     const hasHash = tagsCode === ANY_TAG || tagsCode === (tagsCode | 0)
     if (bytes <= 0 || queueOffset !== next || !hasHash) return undefined

@@ -19,7 +19,7 @@ import {
 } from './queue-entry.ts'
 
 const [BATCH, SINGLE] = [5, 6]
-const END_BITS = 28
+const END_OFFSET_BITS = 28
 
 /** Number of search steps that interpolate, assuming batches of equal size. Later steps use bisection. */
 const INTERPOLATION_STEPS_MAX = 6
@@ -29,7 +29,7 @@ export function isNumbered(buffer: Buffer, at: number): boolean {
   return kind === BATCH || kind === SINGLE
 }
 
-/** Number of consecutive plain (not numbered) entries from byte `at` on, before `end`. */
+/** Counts the consecutive entries from byte `at` on that are in RocketMQ's plain format, not in the batch format. */
 export function countPlainEntries(buffer: Buffer, at: number, end: number): number {
   let next = at
   while (next + CQ_ENTRY_BYTES <= end && !isNumbered(buffer, next)) next += CQ_ENTRY_BYTES
@@ -37,7 +37,7 @@ export function countPlainEntries(buffer: Buffer, at: number, end: number): numb
 }
 
 /**
- * Decodes an entry. One with impossible numbers counts as plain, with a wrong tags code.
+ * Decodes a queue entry. A batch-format entry with impossible values is read as a plain one with a wrong tags code.
  * @param slot counted from the start of the queue, as offsets are
  * @param fileFirst first slot of its file
  */
@@ -47,8 +47,8 @@ export function entryInSlot(buffer: Buffer, at: number, slot: number, fileFirst:
   if (isNumbered(buffer, at)) {
     const high = int32At(buffer, at + 12)
     const low = int32At(buffer, at + 16)
-    const isBatch = high >> END_BITS === BATCH
-    const end = fileFirst + (high & ((1 << END_BITS) - 1))
+    const isBatch = high >> END_OFFSET_BITS === BATCH
+    const end = fileFirst + (high & ((1 << END_OFFSET_BITS) - 1))
     const count = isBatch ? low : 1
     // Validate a filler's fields here, because it has no record that could expose its damage.
     const isBadFiller =
@@ -70,7 +70,7 @@ export function putInSlot(
   putEntry(view, at, entry.physicalOffset, entry.bytes, entry.tagsCode)
   const isBatch = entry.tagsCode === ANY_TAG
   if (!isBatch && entry.queueOffset === slot) return
-  view.setInt32(at + 12, ((isBatch ? BATCH : SINGLE) << END_BITS) | (endOf(entry) - fileFirst))
+  view.setInt32(at + 12, ((isBatch ? BATCH : SINGLE) << END_OFFSET_BITS) | (endOf(entry) - fileFirst))
   if (isBatch) view.setInt32(at + 16, entry.count)
 }
 
@@ -81,39 +81,41 @@ export class SlotSearch {
   /** The entry that was found. Stays undefined for an offset after the queue's end, or if damage hides the entry. */
   found: QueueEntry | undefined
   readonly #queueOffset: number
-  readonly #near: number
-  #low: number
-  #high: number
+  readonly #hintSlot: number
+  #lowSlot: number
+  #highSlot: number
   #stepCount = 0
 
   /** @param near the slot to try second, after the slot with the same number as the offset */
   constructor(queueOffset: number, fileFirst: number, near: number) {
     this.slot = queueOffset
     this.#queueOffset = queueOffset
-    this.#near = near < queueOffset ? near : fileFirst
-    this.#low = fileFirst
-    this.#high = queueOffset
+    this.#hintSlot = near < queueOffset ? near : fileFirst
+    this.#lowSlot = fileFirst
+    this.#highSlot = queueOffset
   }
 
   step(read: QueueEntry | undefined): void {
     const entry = read && read.bytes > 0 ? read : undefined
     if (entry && covers(entry, this.#queueOffset)) this.found = entry
-    else if (entry && entry.queueOffset < this.#queueOffset) this.#low = this.slot + 1
-    else this.#high = this.slot - 1
-    this.isDone = this.found !== undefined || this.#low > this.#high
-    if (!this.isDone) this.slot = Math.min(Math.max(this.#nextSlotToTry(entry), this.#low), this.#high)
+    else if (entry && entry.queueOffset < this.#queueOffset) this.#lowSlot = this.slot + 1
+    else this.#highSlot = this.slot - 1
+    this.isDone = this.found !== undefined || this.#lowSlot > this.#highSlot
+    if (!this.isDone)
+      this.slot = Math.min(Math.max(this.#nextSlotToTry(entry), this.#lowSlot), this.#highSlot)
   }
 
   #nextSlotToTry(entry: QueueEntry | undefined): number {
-    if (this.#stepCount++ === 0) return this.#near
-    if (!entry || this.#stepCount > INTERPOLATION_STEPS_MAX) return Math.floor((this.#low + this.#high) / 2)
+    if (this.#stepCount++ === 0) return this.#hintSlot
+    if (!entry || this.#stepCount > INTERPOLATION_STEPS_MAX)
+      return Math.floor((this.#lowSlot + this.#highSlot) / 2)
     return this.slot + Math.floor((this.#queueOffset - entry.queueOffset) / entry.count)
   }
 }
 
 /**
- * Whether the entry in the next slot contradicts the end of a numbered entry. A wrong number usually leaves a gap before
- * its entry, but not if that begins in an earlier file. Then any overlap counts.
+ * Whether the entry in the next slot contradicts the end offset stored in this entry, which means damage. If this entry
+ * begins in an earlier file, any overlap counts, because no gap before it could reveal a wrong offset.
  */
 export function overlapsNextEntry(
   entry: QueueEntry,

@@ -9,7 +9,7 @@ export interface LogOfQueues<Queue> {
   readonly minOffset: number
   /** End offset of the last record that consumers may read. */
   readonly confirmedEnd: number
-  /** Offset up to which the device has the log. Entries of later records are not written to files. */
+  /** Offset up to which the log is synced to disk. Entries of later records are not written to queue files yet. */
   readonly durableEnd: number
   /** Whether the log is being dispatched again after a crash: queue files may be short, damaged or missing. */
   readonly isRecovering: boolean
@@ -18,9 +18,9 @@ export interface LogOfQueues<Queue> {
   readonly timeIndex: TimeIndex<Queue & IndexedQueue>
   /** Start of the first lost file of the log between two offsets; undefined if there is none. */
   lostBetween(from: number, end: number): number | undefined
-  /** Whether the log has the entry's record, or a damaged record in its place. See `RecordLookup.holds`. */
+  /** Whether the log has the entry's record, or a damaged record in its place. */
   holds(queue: Queue, entry: QueueEntry, isNoted: boolean): boolean
-  /** Whether the log has a valid record that matches a guessed entry exactly. */
+  /** Whether the log has a valid record that matches this entry exactly. Used to test a reconstructed entry. */
   hasRecordOf(queue: { readonly topic: string; readonly queueId: number }, entry: QueueEntry): boolean
   /** End of the queue at the last checkpoint; undefined if unknown. */
   savedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined

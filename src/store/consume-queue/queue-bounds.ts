@@ -15,14 +15,14 @@ import {
 } from './queue-search.ts'
 
 /** How far to search for an intact entry after a damaged one: more entries than a disk typically loses at once. */
-const NEAR_ENTRIES = 1024
+const INTACT_SEARCH_ENTRIES = 1024
 
 type NamedQueue = Queue & { readonly topic: string; readonly queueId: number }
 type Log = Pick<LogOfQueues<NamedQueue>, 'confirmedEnd' | 'hasRecordOf' | 'minOffset' | 'savedEnd'>
 
 /**
- * First offset whose message is still in the log, else `maxOffset`. Only an entry that passes `hasExpired` moves the
- * start. The records of later entries are assumed to exist, so that readers repair these entries.
+ * First queue offset whose message is still in the log, else the queue's end. Only an entry that has provably expired
+ * moves the start. Doubtful entries count as live, so that readers repair them.
  */
 export function findStart(queue: NamedQueue, log: Log): number {
   const begin = beginOf(queue)
@@ -32,7 +32,7 @@ export function findStart(queue: NamedQueue, log: Log): number {
   return firstIndex(begin, start, (index) => !hasExpiredNear(queue, log, index))
 }
 
-/** End of a queue without the records at or after a log position. Damage can make it too early: see `findFirstTruncatedEntry`. */
+/** The queue's end offset once the log is truncated at `logEnd`. Damaged entries can make the result too low. */
 export function findEndAfterTruncation(queue: Queue, log: Log, logEnd: number): number {
   const [begin, { maxOffset }] = [beginOf(queue), queue]
   const isCut = (index: number): boolean => (entryOf(queue, index)?.physicalOffset ?? logEnd) >= logEnd
@@ -49,7 +49,7 @@ export function findEndAfterTruncation(queue: Queue, log: Log, logEnd: number): 
     last && last.queueOffset > begin && last.bytes > EXPIRED_SIZE && !pointsIntoLog(last, log)
   if (seemsExpired && last.bytes !== FILLER_SIZE && pointsIntoLog(entryOf(queue, last.queueOffset - 1), log))
     end = firstIndex(begin, last.queueOffset, isCut)
-  // Entries that repeat the last message are only fillers before the first removed message, so remove them too.
+  // Also remove trailing placeholders that repeat the last message's entry: they led up to a removed message.
   while (end < maxOffset && end > begin + 1 && isRepetition(queue, end - 1)) end--
   return end
 }
@@ -72,8 +72,8 @@ function pointsIntoLog(entry: QueueEntry | undefined, log: Log): boolean {
 }
 
 /**
- * Whether an entry points before the log, and shows no sign of damage. `EntryChecksums` cannot decide that: expired,
- * packed and incomplete groups have no checksum.
+ * Whether an entry points before the start of the log, and shows no sign of damage. Entry checksums cannot decide that,
+ * because expired, compacted and incomplete entry groups have none.
  */
 function hasExpired(queue: NamedQueue, log: Log, entry: QueueEntry | undefined): boolean {
   if (!entry || !isPlausibleEntry(entry, log) || pointsIntoLog(entry, log)) return false
@@ -88,7 +88,7 @@ function hasExpired(queue: NamedQueue, log: Log, entry: QueueEntry | undefined):
 /** Whether the entry at this index has expired, or the next intact one if the disk has damaged it. */
 function hasExpiredNear(queue: NamedQueue, log: Log, index: number): boolean {
   const { maxOffset, tail } = queue
-  const end = Math.min(index + NEAR_ENTRIES, tail.from)
+  const end = Math.min(index + INTACT_SEARCH_ENTRIES, tail.from)
   for (let next = index; next < end; ) {
     const entry = entryOf(queue, next)
     if (hasExpired(queue, log, entry)) return true
@@ -103,7 +103,7 @@ function followsPredecessor(queue: Queue, log: Log, entry: QueueEntry): boolean 
   const before = entry.queueOffset > beginOf(queue) ? entryOf(queue, entry.queueOffset - 1) : undefined
   // The placeholder for an expired record has an arbitrary log offset, so only its queue offset can be wrong.
   const hadRecord = entry.bytes !== EXPIRED_SIZE
-  // After a zeroed slot, distrust the entry: a lost page can end inside it, or its queue offset may be wrong.
+  // Distrust an entry after a zeroed slot: the lost page may reach into it, or its queue offset may be wrong.
   if (before?.bytes === 0) return !hadRecord && !queue.entries.hasNumbered
   return (
     !hadRecord || !before || !isPlausibleEntry(before, log) || before.physicalOffset <= entry.physicalOffset

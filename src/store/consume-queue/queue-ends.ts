@@ -24,7 +24,7 @@ export interface QueueLength {
   readonly lastRecordAt: number
 }
 
-/** The topics that have queues, and the deleted topics, as `QueueInventory` lists them. */
+/** The topics that have queues, and the deleted topics. */
 interface KnownTopics {
   readonly topics: Iterable<string>
   readonly deletedTopics: ReadonlyMap<string, number>
@@ -48,8 +48,8 @@ const CRC_BYTES = 4
 
 const QUEUES_PER_STEP = 256
 
-/** Queues are sorted in partitions, chosen by this many highest bits of their topic's CRC. */
-const PART_BITS = 10
+/** To sort the queues in small steps, they are first split into buckets by this many top bits of the topic's CRC. */
+const SORT_BUCKET_BITS = 10
 
 export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
   about: 'ends of the queues at the last checkpoint, or when the disk lost a page of one',
@@ -80,7 +80,7 @@ export class QueueEnds {
   /** The rows as they were last saved to the file. */
   #savedRows = this.#rows
   #rowsBeforeCut = this.#rows
-  /** For each `add` under way: the topics that were deleted since it began. */
+  /** For each running call of `add`, the topics that were deleted since that call began. */
   readonly #deletedSince = new Set<Map<string, number>>()
 
   constructor(disk: Disk, path: string) {
@@ -105,7 +105,7 @@ export class QueueEnds {
     return findEndInRows(this.#rows, topic, queueId)
   }
 
-  /** The saved end that a queue had before `forgetFrom` removed the ends of truncated records. */
+  /** Returns the end that was saved for a queue before the log was truncated. */
   beforeCut(topic: string, queueId: number): QueueEnd | undefined {
     return findEndInRows(this.#rowsBeforeCut, topic, queueId)
   }
@@ -168,8 +168,8 @@ export class QueueEnds {
   }
 
   /**
-   * Like `add` and `save`, for a queue whose last entries were on a lost page. Only that page shows that they are
-   * missing, and it becomes readable before they are written again. A crash in between would hide them.
+   * Durably saves the end of a queue whose last entries were on a disk page that is lost. Otherwise a crash before the
+   * entries are rewritten would leave no sign that they are missing.
    */
   saveLost(queue: QueueLength, log: Logger): void {
     runToEnd(this.add([queue]))
@@ -182,7 +182,7 @@ export class QueueEnds {
     }
   }
 
-  /** Removes the saved ends whose records were truncated. After that log range expires, nothing would expose them. */
+  /** Removes the saved ends that point at or beyond a log truncation. Later they could not be detected as stale. */
   forgetFrom(logEnd: number): void {
     this.#rowsBeforeCut = this.#rows
     this.#filterRows((recordAt) => recordAt < logEnd)
@@ -210,7 +210,7 @@ function findEndInRows(rows: Buffer, topic: string, queueId: number): QueueEnd |
   return { queueOffset: int64At(rows, at + 8), lastRecordAt: int64At(rows, at + 16) }
 }
 
-/** Merges the sorted rows in `known` with the current ends of the queues in `parts`. */
+/** Merges the saved rows of queue ends (`known`) with the current queue ends (`parts`). Both are sorted by key. */
 function* mergeRows(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
   const count = parts.reduce((sum, part) => sum + part.length, 0)
   const rows = Buffer.alloc(known.length + count * ROW_BYTES)
@@ -259,7 +259,7 @@ function withCrc(rows: Buffer): Buffer {
   return Buffer.concat([rows, crc])
 }
 
-/** Returns the queues whose last record is known, in the order of their keys. No part is empty. */
+/** Sorts the queues by key, into non-empty buckets. Leaves out queues whose last record is unknown. */
 function* sortedEnds(queues: Iterable<QueueLength>): Steps<KeyedQueue[][]> {
   const byHighBits: KeyedQueue[][] = []
   let last: KeyedQueue | undefined
@@ -268,7 +268,7 @@ function* sortedEnds(queues: Iterable<QueueLength>): Steps<KeyedQueue[][]> {
     if (++count % QUEUES_PER_STEP === 0) yield
     if (queue.lastRecordAt < 0) continue
     last = { key: last?.queue.topic === queue.topic ? last.key : keyOf(queue.topic), queue }
-    const index = last.key.crc >>> (32 - PART_BITS)
+    const index = last.key.crc >>> (32 - SORT_BUCKET_BITS)
     byHighBits[index] ??= []
     byHighBits[index].push(last)
   }
@@ -317,7 +317,7 @@ function hasWholeRows(rows: Buffer): boolean {
   return rows.length % ROW_BYTES === 0
 }
 
-/** Converts the half-size rows of an older release. Keeps those whose CRC matches exactly one of the topics. */
+/** Converts an older release's rows, which have only a topic CRC. Keeps those that match exactly one topic. */
 function upgradeLegacyRows(halves: Buffer, topics: Iterable<string>): Buffer {
   const keys = new Map<number, TopicKey | undefined>()
   for (const key of Array.from(topics, keyOf)) keys.set(key.crc, keys.has(key.crc) ? undefined : key)

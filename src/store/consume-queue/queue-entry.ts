@@ -7,7 +7,7 @@ export const CQ_ENTRY_BYTES = 20
 /** Size in entries that only fill the space before the first offset of a queue (RocketMQ's ConsumeQueue pre-fill). */
 export const FILLER_SIZE = 0x7fffffff
 
-/** The tags code of a batch, whose messages have their own tags. No hash or due time has this value. */
+/** The tags code in a batch's queue entry, as its messages have different tags. No real tags code has this value. */
 export const ANY_TAG = -(2 ** 32)
 
 /** The fields of an entry in RocketMQ's format. */
@@ -48,7 +48,7 @@ export function lostEntry(queueOffset: number): QueueEntry {
   return { physicalOffset: 0, bytes: 0, tagsCode: 0, queueOffset, count: 1 }
 }
 
-/** Decodes the raw fields of an entry. For a file with batches, only `entryInSlot` gives tags code and offsets. */
+/** Decodes an entry in RocketMQ's format. Use `entryInSlot` instead if the file can have batch entries. */
 export function entryAt(buffer: Buffer, at: number): EntryFields {
   return {
     physicalOffset: int64At(buffer, at),

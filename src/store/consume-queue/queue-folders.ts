@@ -25,7 +25,7 @@ export interface QueueFolderParts {
   readonly logger: Logger
   /** Called when the folder or a file of a queue cannot be opened. */
   readonly onAccessFailed?: (error: unknown) => void
-  /** Called before a queue is used whose topic name was too long for a folder name. May throw to refuse the use. */
+  /** Called before using a queue whose topic needs a shortened folder name. May throw to refuse that. */
   readonly beforeShortened?: () => void
 }
 
@@ -68,7 +68,7 @@ export class QueueFolders {
     this.#names.claim(topic)
   }
 
-  /** Calls `beforeShortened`. A refused queue counts as unreadable, so that requests and scans go on with others. */
+  /** Checks that shortened folder names are allowed. If not, the queue counts as unreadable, so that others go on. */
   #checkShortenedNameAllowed(place: QueueFolder): void {
     try {
       this.#beforeShortened?.()
@@ -86,7 +86,7 @@ export class QueueFolders {
     this.#names.release(topic)
   }
 
-  /** Like `hasFolder`, but accepts any name, and returns false if the folder belongs to another topic. */
+  /** Whether a topic has a queue folder. False for an invalid name, or if the folder belongs to another topic. */
   hasOwnFolder(topic: string): boolean {
     if (this.#names.isShortened(topic)) return isFolderName(topic) && this.hasFolder(topic)
     const isOwn = isFolderName(topic) && this.#names.topicOf(this.#names.folderOf(topic)) === topic
@@ -147,7 +147,7 @@ export class QueueFolders {
     return this.#disk.listSync(this.dir).flatMap((name) => this.#names.topicOf(name) ?? [])
   }
 
-  /** Like `namesOnDisk`, but lets other work run. */
+  /** Lists the names in the root folder of all queues, and yields to the event loop while it does. */
   async listNames(slices: WorkSlices): Promise<string[]> {
     const names: string[] = []
     for (const name of await this.#disk.list(this.dir)) {

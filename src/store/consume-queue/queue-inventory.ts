@@ -17,7 +17,7 @@ const COMPACTION_LINES_MIN = 1000
 
 const LINES_PER_STEP = 1024
 
-/** Maximum number of earlier deletions that are kept for one name. */
+/** Maximum number of earlier deletions that are remembered for one topic name. */
 const EARLIER_DELETIONS_MAX = 8
 
 /** A running broker compacts the inventory file only from this size on. */
@@ -61,27 +61,27 @@ export function loadFolders(folders: TopicFolders, disk: Disk, rootDir: string):
 export class QueueInventory {
   /** Deleted topics whose records can still be in the log, with the end of the log at that time. */
   readonly deletedTopics = new Map<string, number>()
-  /** Topic deletions whose log offset was beyond the end of the recovered log. Set by `started`. */
+  /** Topic deletions whose saved log offset was beyond the end of the recovered log. */
   beyondLog: readonly (readonly [topic: string, logEnd: number])[] = []
   /** For each deleted topic, the log offsets of its earlier deletions, ascending. */
   readonly #earlierDeletions = new Map<string, readonly number[]>()
   readonly #disk: Disk
   readonly #file: SavedState<Buffer>
-  /** Ids of each topic's queues, during the start. */
+  /** The ids of each topic's queues. Kept only while the store starts. */
   #idsByTopic: Map<string, Set<number>> | undefined
   /** Queues found to have no files. */
-  #missing: { readonly topic: string; readonly queueId: number }[] = []
+  #missingQueues: { readonly topic: string; readonly queueId: number }[] = []
   /** Folders with shortened names that were found while the inventory was missing. Only the log has their topics. */
   #foldersWithoutTopic: string[] = []
-  /** End of the last complete line. */
-  #end = 0
+  /** Byte position after the last complete line of the inventory file. */
+  #fileEnd = 0
   /** Whether the file may have lines of a failed append. */
   #hasFailedAppend = false
   /** Size of the file after it was last compacted. */
   #compactedBytes = 0
   /** New content of the file, if replacing it has failed. Either version may be on the disk then. */
-  #unwritten: Buffer | undefined
-  /** Lines from `lowerDeletions` that are not written to the file yet. */
+  #unwrittenContent: Buffer | undefined
+  /** Inventory lines for corrected topic deletions that are not written to the file yet. */
   #unwrittenDeletionLines = ''
 
   constructor(disk: Disk, path: string) {
@@ -111,8 +111,8 @@ export class QueueInventory {
     }
     const content = newest.value
     // Ignore bytes after the last line end: the process died while it wrote them.
-    this.#end = content.lastIndexOf('\n') + 1
-    const lines = content.toString('utf8', 0, this.#end).split('\n').slice(0, -1)
+    this.#fileEnd = content.lastIndexOf('\n') + 1
+    const lines = content.toString('utf8', 0, this.#fileEnd).split('\n').slice(0, -1)
     for (const [index, line] of lines.entries()) {
       this.#parseLine(line)
       if (index % LINES_PER_STEP === LINES_PER_STEP - 1) yield
@@ -142,24 +142,28 @@ export class QueueInventory {
       const isListed = !topics.has(topic) || isThorough(topic)
       const there = isListed ? new Set(queues.folders.queueIdsOnDisk(topic)) : ids
       for (const queueId of [...ids].filter((id) => isListed || hasExpired(topic, id))) {
-        if (!there.has(queueId) || !queues.hasFiles(topic, queueId)) this.#missing.push({ topic, queueId })
+        if (!there.has(queueId) || !queues.hasFiles(topic, queueId))
+          this.#missingQueues.push({ topic, queueId })
         yield
       }
     }
-    return [...this.#missing.map(({ topic, queueId }) => `${topic} ${queueId}`), ...this.#foldersWithoutTopic]
+    return [
+      ...this.#missingQueues.map(({ topic, queueId }) => `${topic} ${queueId}`),
+      ...this.#foldersWithoutTopic,
+    ]
   }
 
-  /** The queues that `missing` has found. Valid until `started`. */
+  /** The queues that should have files but have none. Available only while the store starts. */
   get lost(): readonly { readonly topic: string; readonly queueId: number }[] {
-    return this.#missing
+    return this.#missingQueues
   }
 
-  /** Topics that have queues. Valid until `started`. */
+  /** The topics that have queues. Available only while the store starts. */
   get topics(): Iterable<string> {
     return this.#idsByTopic?.keys() ?? []
   }
 
-  /** Whether the file lists this queue. Valid until `started`. */
+  /** Whether the inventory file lists this queue. Available only while the store starts. */
   has(queue: ConsumeQueue): boolean {
     return this.#idsByTopic?.get(queue.topic)?.has(queue.queueId) ?? false
   }
@@ -171,14 +175,14 @@ export class QueueInventory {
    * name.
    */
   started(log: { readonly minOffset: number; readonly end: number }, queues: ConsumeQueueTable): void {
-    const gone = this.#missing.filter(({ topic, queueId }) => !queues.hasFiles(topic, queueId))
+    const gone = this.#missingQueues.filter(({ topic, queueId }) => !queues.hasFiles(topic, queueId))
     for (const { topic, queueId } of gone) this.#idsOf(topic).delete(queueId)
     this.beyondLog = [...this.deletedTopics].filter(([, offset]) => offset > log.end)
     const isOutdated = this.#forgetDeletions(log) || gone.length > 0
     if (this.beyondLog.length > 0) this.#rewrite()
-    // Other outdated lines only cost time, so a full disk need not stop the start.
+    // Compact the file if there is space. These outdated lines are harmless, so a full disk does not stop the start.
     else if (isOutdated && !tryToWrite(() => this.#rewrite())) this.#writeInPlace()
-    this.#missing = []
+    this.#missingQueues = []
     this.#foldersWithoutTopic = []
     this.#idsByTopic = undefined
   }
@@ -237,39 +241,39 @@ export class QueueInventory {
       if (logEnd < logMinOffset) this.#forget(topic)
       if (slices.isDue()) await slices.pause()
     }
-    const end = this.#end
+    const end = this.#fileEnd
     if (
       end < Math.max(2 * this.#compactedBytes, COMPACTION_BYTES_MIN) ||
       this.#hasFailedAppend ||
-      this.#unwritten
+      this.#unwrittenContent
     )
       return
-    const lines = await currentLines(this.#content().subarray(0, end), logMinOffset, slices)
-    const shorter = Buffer.concat([...lines, this.#content().subarray(end, this.#end)])
-    this.#unwritten = shorter
+    const lines = await currentLines(this.#readFile().subarray(0, end), logMinOffset, slices)
+    const shorter = Buffer.concat([...lines, this.#readFile().subarray(end, this.#fileEnd)])
+    this.#unwrittenContent = shorter
     if (tryToWrite(() => this.#writeUnwritten())) return
     // If the uncompacted file is still intact, keep using it, so that appends need not wait for disk space.
-    if (this.#disk.statSync(this.#file.path)?.sizeBytes === this.#end && shorter.length < this.#end)
-      this.#unwritten = undefined
+    if (this.#disk.statSync(this.#file.path)?.sizeBytes === this.#fileEnd && shorter.length < this.#fileEnd)
+      this.#unwrittenContent = undefined
   }
 
   /** Reads the whole file. @throws the disk's error; MqError storeUnreadable if lines are missing */
-  #content(): Buffer {
+  #readFile(): Buffer {
     const content = readFile(this.#disk, this.#file.path)
-    if (content && content.length >= this.#end) return content
+    if (content && content.length >= this.#fileEnd) return content
     throw new MqError(
       'storeUnreadable',
-      `${this.#file.path} has fewer than the ${this.#end} bytes that were written`,
+      `${this.#file.path} has fewer than the ${this.#fileEnd} bytes that were written`,
     )
   }
 
   #writeUnwritten(): void {
-    if (!this.#unwritten) return
-    this.#file.replaceSync(this.#unwritten)
-    this.#end = this.#unwritten.length
-    this.#compactedBytes = this.#end
+    if (!this.#unwrittenContent) return
+    this.#file.replaceSync(this.#unwrittenContent)
+    this.#fileEnd = this.#unwrittenContent.length
+    this.#compactedBytes = this.#fileEnd
     this.#hasFailedAppend = false
-    this.#unwritten = undefined
+    this.#unwrittenContent = undefined
   }
 
   /** Drops deletions before the log start, and lowers those beyond its end. @returns whether any has changed */
@@ -322,11 +326,11 @@ export class QueueInventory {
     const file = this.#disk.openSync(this.#file.path, 'write')
     try {
       this.#hasFailedAppend = true
-      writeAll(file, bytes, this.#end)
+      writeAll(file, bytes, this.#fileEnd)
       file.datasyncSync()
-      this.#file.appended(bytes, this.#end)
+      this.#file.appended(bytes, this.#fileEnd)
       this.#hasFailedAppend = false
-      this.#end += bytes.length
+      this.#fileEnd += bytes.length
       this.#unwrittenDeletionLines = ''
     } finally {
       file.closeSync()
@@ -341,7 +345,7 @@ export class QueueInventory {
    */
   #removeFailedAppend(): void {
     const content = readFile(this.#disk, this.#file.path) ?? Buffer.alloc(0)
-    if (!tryToWrite(() => this.#file.replaceSync(content.subarray(0, this.#end)))) this.#writeInPlace()
+    if (!tryToWrite(() => this.#file.replaceSync(content.subarray(0, this.#fileEnd)))) this.#writeInPlace()
     this.#hasFailedAppend = false
   }
 
@@ -351,7 +355,7 @@ export class QueueInventory {
    * @throws the disk's error
    */
   #writeInPlace(): void {
-    const lines = this.#content().subarray(0, this.#end)
+    const lines = this.#readFile().subarray(0, this.#fileEnd)
     const file = this.#disk.openSync(this.#file.path, 'write')
     try {
       file.truncateSync(lines.length)
@@ -367,7 +371,7 @@ export class QueueInventory {
     try {
       this.#removeFailedAppend()
     } catch {
-      // The next checkpoint retries. The caller gets the original error.
+      // Ignore this second error: the next checkpoint retries the cleanup, and the caller gets the first error.
     }
   }
 
@@ -377,7 +381,7 @@ export class QueueInventory {
     for (const [topic, ids] of this.#idsByTopic ?? []) for (const id of ids) lines.push(`${topic} ${id}\n`)
     const content = Buffer.from(lines.join(''))
     this.#file.replaceSync(content)
-    this.#end = content.length
+    this.#fileEnd = content.length
   }
 }
 

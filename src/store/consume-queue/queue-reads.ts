@@ -44,7 +44,7 @@ interface SlotRange {
 
 type FoundEntries = Pick<QueueReads, 'foundAt' | 'foundBuffer' | 'foundCount'>
 
-/** Maximum number of slot ranges remembered per queue. With readers at more positions, more searches are needed. */
+/** Maximum number of recently read slot ranges that are cached per queue, to save its readers a search. */
 const SLOT_RANGES_MAX = 64
 
 const NO_SLOT_RANGES: readonly SlotRange[] = []
@@ -55,7 +55,7 @@ export class QueueReads {
   foundBuffer: Buffer = Buffer.alloc(0)
   foundAt = 0
   foundCount = 0
-  /** The found entry, if it is a batch or follows one. `foundCount` is then 1. */
+  /** The entry that `find` has found, if it needed decoding because it is a batch or follows one in its file. */
   foundSpan: QueueEntry | undefined
   readonly #foundEntryBuffer = Buffer.alloc(CQ_ENTRY_BYTES)
   readonly #foundEntryView = viewOf(this.#foundEntryBuffer)
@@ -109,10 +109,7 @@ export class QueueReads {
     }
   }
 
-  /**
-   * Like `find`, but reads the entry synchronously if that is fast: when the record of an earlier
-   * entry is near the end of the log.
-   */
+  /** Finds an entry, and reads it synchronously if it is probably in the page cache, that is, near the log's end. */
   findQuickly(queue: ConsumeQueue, queueOffset: number): boolean {
     const hasPrevious = queueOffset > 0 && this.find(queue, queueOffset - 1)
     const earlier = hasPrevious
@@ -134,7 +131,7 @@ export class QueueReads {
         return block.bytes
       })
     } catch {
-      // The asynchronous `load` hits the same error and reports it.
+      // Ignore the read error: the asynchronous `load` that follows hits it again and reports it.
       return false
     }
     return this.find(queue, queueOffset)
@@ -223,7 +220,7 @@ export class QueueReads {
     const { key, start, bytes, flushedEnd } = this.#blockOf(queue, slot)
     const block = await this.#cache.load(key, bytes, async (target) => {
       const read = Math.min(await queue.files.read(target, start), flushedEnd - start)
-      // Set the flag now, before another reader can find the block in the cache.
+      // Record now that the queue has batch entries, before another reader can find this block in the cache.
       queue.entries.hasNumbered ||= hasNumbered(target, read)
       return read
     })
@@ -232,7 +229,7 @@ export class QueueReads {
     return entry !== undefined && covers(entry, queueOffset)
   }
 
-  /** Remembers which queue offsets a loaded block covers from `firstSlot` on, unless that slot has a plain entry. */
+  /** Remembers which queue offsets a loaded block covers. Only needed if batches have moved entries to other slots. */
   #rememberSlotRange(queue: ConsumeQueue, block: Block, firstSlot: number, endMax: number): void {
     const start = blockStart(queue, firstSlot)
     const first = entryIn(queue, block, firstSlot)
@@ -288,7 +285,7 @@ export class QueueReads {
     return this.#slotRanges.get(queue)?.find(({ end, from }) => from <= queueOffset && queueOffset <= end)
   }
 
-  /** Sets the result of `find` to one decoded entry. `buffer`, `at` and `count` become the value of `following`. */
+  /** Makes one decoded entry the result of `find`. The other parameters locate the following entries for read-ahead. */
   #setFoundEntry(entry: QueueEntry, buffer: Buffer = this.#foundEntryBuffer, at = 0, count = 1): true {
     this.#followingEntries.foundBuffer = buffer
     this.#followingEntries.foundAt = at

@@ -99,10 +99,7 @@ export class QueueRemoval {
     }
   }
 
-  /**
-   * Deletes the queues of a topic that begin before this offset of the log: the end of the log when
-   * the topic was deleted.
-   */
+  /** Deletes a deleted topic's queues that begin before `logOffset`, the end of the log at the topic's deletion. */
   deleteOlder(topic: string, logOffset: number): void {
     try {
       for (const queueId of this.#folders.queueIdsOnDisk(topic)) {
@@ -205,7 +202,7 @@ function hasExpiredFile(files: FileSequence, logMinOffset: number): boolean {
   const [last, next] = [entryAt(entries, 0), entryAt(entries, CQ_ENTRY_BYTES)]
   // The next file's first entry may be a live batch that begins in the first file, which must then stay.
   if (isNumbered(entries, CQ_ENTRY_BYTES) && next.physicalOffset >= logMinOffset) return false
-  // A zeroed slot is damaged or unused, so the other slot decides. If both are zeroed, keep the file.
+  // Keep the file if both entries are zeroed (damaged or unused), because nothing then shows that it has expired.
   if (last.bytes <= 0 && next.bytes <= 0) return false
   const isLastExpired = last.bytes <= 0 || last.physicalOffset + last.bytes <= logMinOffset
   return isLastExpired && (next.bytes <= 0 || next.physicalOffset <= logMinOffset)
@@ -214,7 +211,7 @@ function hasExpiredFile(files: FileSequence, logMinOffset: number): boolean {
 /** Deletes a queue's leading files whose entries have all expired, and returns their number. */
 async function deleteExpiredFiles(queue: ConsumeQueue, logMinOffset: number): Promise<number> {
   const { files } = queue
-  // Also check `logStart`: a packed file's last slot is unused, and the next file's first entry may be damaged.
+  // Also compare with the queue's start, because the entries at the file boundary can be unused or damaged.
   const isBeforeStart = (): boolean => files.firstOffset + files.fileBytes <= queue.logStart * CQ_ENTRY_BYTES
   let deleted = 0
   for (; hasExpiredFile(files, logMinOffset) && isBeforeStart(); deleted++) await files.deleteFirst()

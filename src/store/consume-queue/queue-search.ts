@@ -87,7 +87,7 @@ export function followsGap(queue: Queue, { queueOffset }: QueueEntry): boolean {
   return queueOffset > beginOf(queue) && !queue.entries.searchSync(queueOffset - 1).found
 }
 
-/** Queue offset after the slots `[first, end)` of a file. An out-of-order last entry counts as one offset. */
+/** Queue offset after the entries in slots `[first, end)`. A damaged (out-of-order) last entry counts as one. */
 function offsetAfter({ entries, files }: Queue, first: number, end: number): number {
   const from = Math.max(first, end - 2)
   const read = lookAheadBuffer.subarray(0, (end - from) * CQ_ENTRY_BYTES).fill(0)

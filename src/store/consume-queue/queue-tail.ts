@@ -49,7 +49,7 @@ export class QueueTail {
   /** Adds an entry after the last one. */
   push(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number, count: number): void {
     if (this.isFull) this.#grow()
-    this.#put(this.#next, queueOffset, physicalOffset, bytes, tagsCode, count)
+    this.#putEntry(this.#next, queueOffset, physicalOffset, bytes, tagsCode, count)
     this.#next++
   }
 
@@ -97,11 +97,11 @@ export class QueueTail {
     const from = Math.max(queueOffset, this.from)
     const end = Math.min(endOf(entry), this.#end)
     if (from >= end) return
-    if (this.entry(from).queueOffset < queueOffset) this.#split(from)
-    if (endOf(this.entry(end - 1)) > end) this.#split(end - 1)
+    if (this.entry(from).queueOffset < queueOffset) this.#replaceBatchAsLost(from)
+    if (endOf(this.entry(end - 1)) > end) this.#replaceBatchAsLost(end - 1)
     const after = this.#indexOf(end)
     for (let index = this.#indexOf(from); index < after; index++)
-      this.#put(index, queueOffset, physicalOffset, bytes, tagsCode, count)
+      this.#putEntry(index, queueOffset, physicalOffset, bytes, tagsCode, count)
   }
 
   /**
@@ -111,9 +111,9 @@ export class QueueTail {
   extendBack(from: number, entries: Iterable<QueueEntry>): void {
     const longer = new QueueTail()
     longer.clear(from)
-    for (const entry of entries) longer.#set(entry)
+    for (const entry of entries) longer.#overwriteEntry(entry)
     longer.#fillTo(this.from)
-    for (let index = this.#head; index < this.#next; index++) longer.#set(this.#entryAt(index))
+    for (let index = this.#head; index < this.#next; index++) longer.#overwriteEntry(this.#entryAt(index))
     this.#takeContentOf(longer)
   }
 
@@ -176,7 +176,7 @@ export class QueueTail {
     }
   }
 
-  #put(
+  #putEntry(
     index: number,
     first: number,
     physicalOffset: number,
@@ -222,7 +222,7 @@ export class QueueTail {
     while (this.#end < end) this.push(this.#end, 0, FILLER_SIZE, 0, 1)
   }
 
-  #set(entry: QueueEntry): void {
+  #overwriteEntry(entry: QueueEntry): void {
     const { bytes, count, physicalOffset, queueOffset, tagsCode } = entry
     this.#fillTo(queueOffset)
     if (queueOffset === this.#end) this.push(queueOffset, physicalOffset, bytes, tagsCode, count)
@@ -233,13 +233,13 @@ export class QueueTail {
   }
 
   /** Replaces the wrong entry of a batch with one lost-entry placeholder for each of its offsets. */
-  #split(queueOffset: number): void {
+  #replaceBatchAsLost(queueOffset: number): void {
     const wrongEnd = endOf(this.entry(queueOffset))
     const split = new QueueTail()
     split.clear(this.from)
     while (split.#end < this.#end) {
       const entry = this.entry(split.#end)
-      split.#set(endOf(entry) === wrongEnd ? lostEntry(split.#end) : entry)
+      split.#overwriteEntry(endOf(entry) === wrongEnd ? lostEntry(split.#end) : entry)
     }
     this.#takeContentOf(split)
   }

@@ -1,11 +1,11 @@
 import { NEVER_MS } from '../../protocol/batch/latest-time.ts'
 
-/** A time index span is complete at this weight in bytes. A search by time reads about this much. */
+/** A time index entry (span) is closed when its records total this size, which bounds the reads of a search. */
 const SPAN_BYTES = 2 * 1024 * 1024
 /** Bytes added to each record's size when a span is weighed, because each record can need its own disk read. */
 export const RECORD_WEIGHT = 1024
 
-/** Consecutive offsets of a queue, with the latest times of their records. */
+/** An entry of the time index: a range of queue offsets, with the latest timestamps of its records. */
 export class IndexedSpan {
   from: number
   end: number
@@ -37,7 +37,7 @@ export class IndexedSpan {
 
 /** In-memory `TimeIndex` state of one queue. A queue that is truncated gets a new instance. */
 export class QueueTimes {
-  /** The open span, to which the queue's newest records are added. */
+  /** The time index entry that is still open, and to which the queue's newest records are added. */
   growing: IndexedSpan | undefined
   unsaved: IndexedSpan[] = []
   /** Resolves when stale spans were removed from the queue's time index file. */

@@ -10,20 +10,20 @@ const WINDOW_ENTRIES = 1024
 export class QueueWindow {
   readonly #files: FileSequence | undefined
   readonly #buffer = Buffer.alloc(WINDOW_ENTRIES * CQ_ENTRY_BYTES)
-  #first = -1
+  #bufferStart = -1
   #bytes = 0
 
-  /** The slot after the last found entry, if batches have moved that entry to an earlier slot than its last offset. */
+  /** The slot to try next, if batches have moved the last found entry to a slot before its queue offset. */
   #nextPacked: number | undefined
-  /** The first slot that `pointsTo` has not passed yet. */
-  #next: number
-  /** Queue offset after the last entry that `pointsTo` has passed. */
+  /** The slot at which the next search by log offset (`pointsTo`) continues. */
+  #nextSlot: number
+  /** Queue offset after the last entry that the search by log offset (`pointsTo`) has skipped. */
   #passedEnd: number
 
   constructor(files: FileSequence | undefined) {
     this.#files = files
-    this.#next = (files?.firstOffset ?? 0) / CQ_ENTRY_BYTES
-    this.#passedEnd = this.#next
+    this.#nextSlot = (files?.firstOffset ?? 0) / CQ_ENTRY_BYTES
+    this.#passedEnd = this.#nextSlot
   }
 
   /**
@@ -32,14 +32,14 @@ export class QueueWindow {
    */
   pointsTo({ bytes, physicalOffset }: RecordScan): boolean {
     for (;;) {
-      const entry = this.#inSlot(this.#next)
+      const entry = this.#inSlot(this.#nextSlot)
       if (!entry || entry.bytes <= 0) return false
       if (entry.physicalOffset >= physicalOffset)
         return entry.physicalOffset === physicalOffset && entry.bytes === bytes
       this.#passedEnd = endOf(entry)
-      const fileEnd = this.#fileEnd(this.#next)
-      const isLast = endOf(entry) >= fileEnd && !this.#inSlot(this.#next + 1)?.bytes
-      this.#next = isLast ? fileEnd : this.#next + 1
+      const fileEnd = this.#fileEnd(this.#nextSlot)
+      const isLast = endOf(entry) >= fileEnd && !this.#inSlot(this.#nextSlot + 1)?.bytes
+      this.#nextSlot = isLast ? fileEnd : this.#nextSlot + 1
     }
   }
 
@@ -59,14 +59,14 @@ export class QueueWindow {
   }
 
   /**
-   * Whether an entry points to a record, and it or its predecessor confirms the record's queue offset. If `entry` then
-   * fails, the queue is damaged, not the record. Pass records in log order.
+   * Whether the queue confirms a record's queue offset: the entry that points to the record, or the one before it, has
+   * that offset. A mismatch then means a damaged queue, not a damaged record. Pass records in log order.
    */
   confirms(record: RecordScan): boolean {
     const { queueOffset } = record
     return (
       this.pointsTo(record) &&
-      (this.#passedEnd === queueOffset || this.#inSlot(this.#next)?.queueOffset === queueOffset)
+      (this.#passedEnd === queueOffset || this.#inSlot(this.#nextSlot)?.queueOffset === queueOffset)
     )
   }
 
@@ -97,8 +97,8 @@ export class QueueWindow {
   #inSlot(slot: number): QueueEntry | undefined {
     if (!this.#files?.has(slot * CQ_ENTRY_BYTES)) return undefined
     const first = slot - (slot % WINDOW_ENTRIES)
-    if (first !== this.#first) {
-      this.#first = first
+    if (first !== this.#bufferStart) {
+      this.#bufferStart = first
       this.#bytes = this.#read(this.#files, first * CQ_ENTRY_BYTES)
     }
     const at = (slot - first) * CQ_ENTRY_BYTES

@@ -7,8 +7,8 @@ import type { QueueFolders } from './queue-folders.ts'
 import type { QueueReads } from './queue-reads.ts'
 
 /**
- * Maximum number of concurrent syncs of files and folders. File systems combine several into one
- * commit. The disk may let some of them wait: see `File.datasync`.
+ * Maximum number of concurrent syncs of files and folders. File systems combine concurrent syncs into one journal
+ * commit.
  */
 const SYNCS_AT_ONCE = 3
 
@@ -22,9 +22,9 @@ export class QueueWrites {
   readonly #reads: QueueReads
   readonly #beforeDirSync: () => void
   /** Queues with entries that are not in their files yet. */
-  readonly #dirty = new Set<ConsumeQueue>()
+  readonly #dirtyQueues = new Set<ConsumeQueue>()
   /** Queues with files that no datasync has confirmed. */
-  readonly #unsynced = new Set<ConsumeQueue>()
+  readonly #unsyncedQueues = new Set<ConsumeQueue>()
   /** Folders in which queues were created since the last sync. */
   readonly #unsyncedDirs = new Set<string>()
   /** Queues that may have entries in memory. */
@@ -49,7 +49,7 @@ export class QueueWrites {
   markDirty(queue: ConsumeQueue): void {
     if (queue.isDeleted) return
     queue.isUsed = true
-    this.#dirty.add(queue)
+    this.#dirtyQueues.add(queue)
     this.#queuesWithCachedEntries.add(queue)
   }
 
@@ -60,7 +60,7 @@ export class QueueWrites {
    */
   flush(): void {
     const failures: unknown[] = []
-    for (const queue of [...this.#dirty]) {
+    for (const queue of [...this.#dirtyQueues]) {
       try {
         this.#flush(queue)
       } catch (error) {
@@ -72,17 +72,17 @@ export class QueueWrites {
 
   /** Flushes one queue. @returns whether entries are left because of `countMax` */
   #flush(queue: ConsumeQueue, countMax?: number): boolean {
-    this.#dirty.delete(queue)
+    this.#dirtyQueues.delete(queue)
     try {
       return queue.flush(countMax)
     } finally {
-      if (queue.hasUnflushed && !queue.isDeleted) this.#dirty.add(queue)
+      if (queue.hasUnflushed && !queue.isDeleted) this.#dirtyQueues.add(queue)
       if (queue.entries.isNew) {
         queue.entries.isNew = false
         this.#newQueues.push(queue)
         this.markDirsUnsynced(queue)
       }
-      if (queue.entries.hasUnsynced) this.#unsynced.add(queue)
+      if (queue.entries.hasUnsynced) this.#unsyncedQueues.add(queue)
     }
   }
 
@@ -110,13 +110,15 @@ export class QueueWrites {
     callbacks: { beforeWrite: () => void; onSyncFailed: () => void },
   ): Promise<void> {
     const failures: unknown[] = []
-    const queues = [...this.#unsynced].concat([...this.#dirty].filter((queue) => !this.#unsynced.has(queue)))
+    const queues = [...this.#unsyncedQueues].concat(
+      [...this.#dirtyQueues].filter((queue) => !this.#unsyncedQueues.has(queue)),
+    )
     await inParallel(queues, async (queue) => {
       // Yield here, because a queue whose write fails or that has nothing to sync never awaits the disk.
       if (slices.isDue()) await slices.pause()
       callbacks.beforeWrite()
       try {
-        while (this.#dirty.has(queue) && this.#flush(queue, ENTRIES_PER_TURN)) {
+        while (this.#dirtyQueues.has(queue) && this.#flush(queue, ENTRIES_PER_TURN)) {
           await slices.pause()
           callbacks.beforeWrite()
         }
@@ -139,11 +141,11 @@ export class QueueWrites {
       try {
         this.rewriteUnsynced(queue)
       } catch {
-        // The next flush hits the same error and reports it. Nothing more is synced until that flush succeeds.
+        // Ignore the error: the next flush hits it again and reports it, and nothing is synced until that succeeds.
       }
       throw error
     }
-    if (!queue.entries.hasUnsynced) this.#unsynced.delete(queue)
+    if (!queue.entries.hasUnsynced) this.#unsyncedQueues.delete(queue)
   }
 
   /**
@@ -154,13 +156,13 @@ export class QueueWrites {
     if (queue.isDeleted) return
     queue.repair(entry)
     this.#reads.forgetRead(queue, entry.queueOffset, endOf(entry))
-    this.#unsynced.add(queue)
+    this.#unsyncedQueues.add(queue)
   }
 
   /** Makes the queue write again what its files may have lost. Until then, readers find these entries in memory. */
   rewriteUnsynced(queue: ConsumeQueue): void {
     if (queue.isDeleted) return
-    this.#dirty.add(queue)
+    this.#dirtyQueues.add(queue)
     this.#reads.forgetUnsynced(queue)
     queue.reloadUnsynced()
   }
@@ -181,7 +183,7 @@ export class QueueWrites {
     })
   }
 
-  /** The queues that have received entries lately, among them all that the last `save` has written. */
+  /** The queues that have recently received entries, including all that the last checkpoint wrote. */
   get recent(): Iterable<ConsumeQueue> {
     return this.#queuesWithCachedEntries
   }
@@ -196,7 +198,7 @@ export class QueueWrites {
     return this.#newQueues.splice(0, countMax).filter((queue) => !queue.isDeleted)
   }
 
-  /** Returns queues to the list of `takeNew`, because they could not be saved. */
+  /** Puts queues back on the list of newly created ones, because saving them to the inventory has failed. */
   putBackNew(queues: readonly ConsumeQueue[]): void {
     this.#newQueues = queues.concat(this.#newQueues)
   }
@@ -213,8 +215,8 @@ export class QueueWrites {
   /** Marks a queue as deleted, and drops what it has not written. */
   forget(queue: ConsumeQueue): void {
     queue.forget()
-    this.#dirty.delete(queue)
-    this.#unsynced.delete(queue)
+    this.#dirtyQueues.delete(queue)
+    this.#unsyncedQueues.delete(queue)
     this.#queuesWithCachedEntries.delete(queue)
   }
 }

@@ -1,6 +1,6 @@
 import type { EntryFields, QueueEntry } from './queue-entry.ts'
 
-/** Access to the older part of a queue, which is read from segments. `ConsumeQueue` documents the members. */
+/** Access to the older entries of a queue, whose records have moved from the log to segments. */
 export interface SealedEntries<Queue> {
   startOf(queue: Queue): number
   endOf(queue: Queue): number

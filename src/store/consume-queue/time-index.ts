@@ -35,7 +35,7 @@ interface Parts<Queue> {
   readonly logger: Logger
   readonly slices: WorkSlices
   storedMsAt(queue: Queue, queueOffset: number): Promise<number | undefined>
-  /** Whether a span is still needed: false once its records are deleted, or in a segment that has their times. */
+  /** Whether a time index entry is still needed: false once its records are deleted or a segment has their times. */
   isNeeded(queue: Queue, span: IndexedSpan): boolean
 }
 
@@ -46,9 +46,9 @@ interface Parts<Queue> {
 export class TimeIndex<Queue extends IndexedQueue> {
   readonly #parts: Parts<Queue>
   readonly #dir: string
-  readonly #unsaved = new Set<Queue>()
+  readonly #unsavedQueues = new Set<Queue>()
   #saving: Promise<void> | undefined
-  #hasFailed = false
+  #hasLoggedFailure = false
   #isClosed = false
 
   constructor(parts: Parts<Queue>) {
@@ -68,7 +68,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
     span.add(from + count, bytes + RECORD_WEIGHT, latestMs, storedMs)
   }
 
-  /** Adds a finished span, whose records were all read, to the spans to be saved. */
+  /** Adds a time index entry that a search has built by reading records, so that it is saved. */
   keep(queue: Queue, span: IndexedSpan): void {
     queue.times ??= new QueueTimes()
     const { unsaved } = queue.times
@@ -77,7 +77,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
       if (span.lastOffset >= 0) last.add(span.lastOffset + 1, span.weight, span.latestMs, span.lastStoredMs)
       last.end = span.end
     } else if (span.lastOffset >= 0) unsaved.push(span)
-    this.#unsaved.add(queue)
+    this.#unsavedQueues.add(queue)
   }
 
   /**
@@ -91,7 +91,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
 
   /** Appends the complete spans to their files. Never rejects. */
   save(): Promise<void> {
-    if (this.#unsaved.size > 0)
+    if (this.#unsavedQueues.size > 0)
       this.#saving ??= this.#saveAll().finally(() => {
         this.#saving = undefined
       })
@@ -111,7 +111,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
 
   async #saveAll(): Promise<void> {
     const { slices } = this.#parts
-    for (const queue of this.#unsaved) {
+    for (const queue of this.#unsavedQueues) {
       if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#isClosed) return
       try {
@@ -122,14 +122,14 @@ export class TimeIndex<Queue extends IndexedQueue> {
         queue.times?.unsaved.splice(0)
         this.#logFailure(error)
       }
-      this.#unsaved.delete(queue)
+      this.#unsavedQueues.delete(queue)
     }
   }
 
   #logFailure(error: unknown): void {
     const text = 'could not save the times of records; a search by time reads these records instead'
-    if (!this.#hasFailed) this.#parts.logger.warn({ error: messageOf(error) }, text)
-    this.#hasFailed = true
+    if (!this.#hasLoggedFailure) this.#parts.logger.warn({ error: messageOf(error) }, text)
+    this.#hasLoggedFailure = true
   }
 
   async #validatedTimesOf(queue: Queue): Promise<QueueTimes> {
@@ -144,8 +144,8 @@ export class TimeIndex<Queue extends IndexedQueue> {
   }
 
   /**
-   * Removes stale spans. A log truncation or a recreated topic replaces the end of a queue, even if done by a program
-   * that ignores these files. So a span whose last record still exists confirms all earlier spans.
+   * Removes the time index entries whose records were replaced by a log truncation or a recreated topic. Both change
+   * only a queue's end, so an entry whose last record still exists confirms all earlier entries.
    */
   async #dropStaleSpans(queue: Queue): Promise<void> {
     const { times } = queue
@@ -197,7 +197,7 @@ export class TimeIndex<Queue extends IndexedQueue> {
       } finally {
         file.closeSync()
       }
-      this.#hasFailed = false
+      this.#hasLoggedFailure = false
     } catch (error) {
       this.#logFailure(error)
     }

@@ -24,14 +24,14 @@ interface Parts {
  * same name begins at 0.
  */
 export class TopicDeletions {
-  /** Called when `rolledBack` has lowered the log offsets of topic deletions. */
+  /** Called when a log rollback has moved the log offsets of topic deletions back to the new log end. */
   onLowered: () => void = () => undefined
   /** Called with topics that this slave has deleted although its master has them. The store must be reopened. */
   onUndeleted: (topics: readonly string[]) => void = () => undefined
   readonly #parts: Parts
   /** Topics that the master has deleted at a log offset that this slave has not reached yet, with that offset. */
   readonly #deletionsAhead = new Map<string, number>()
-  /** The highest log offset in `#deletionsAhead`. */
+  /** The highest log offset among the master's topic deletions that this slave has not reached yet. */
   #deletionsAheadEnd = 0
 
   constructor(parts: Parts) {
@@ -73,8 +73,8 @@ export class TopicDeletions {
   }
 
   /**
-   * Lowers deletions to those that the master knows when a slave connects. A master can lose the last ones in a crash,
-   * and a promoted slave may never have got them.
+   * Undoes or moves back the topic deletions that the master lacks, when a slave connects. A master can lose its last
+   * deletions in a crash, and a promoted slave may never have got them.
    * @param knownFrom log offset from which `known` is complete. Default: the end of this log
    * @throws the disk's error
    */
@@ -84,15 +84,15 @@ export class TopicDeletions {
     const corrected = [...this.all].flatMap(([topic, before]) => {
       const end = Math.max(known.get(topic) ?? 0, Math.min(knownFrom, log.end))
       if (before <= end) return []
-      // No local message is affected, or newer messages show that the master has only lost its deletion record.
+      // Keep the deletion if it affects no local message, or if newer messages show that it really happened.
       if (end >= log.end || this.#hasMessagesFrom(topic, before)) return [[topic, end] as const]
       undeleted.push(topic)
-      // Recording the deletion at `knownFrom` would hide older segments and the ends of expired queues.
+      // Use an earlier deletion's offset: one at `knownFrom` would hide older segments and expired queues' ends.
       return [[topic, known.get(topic) ?? inventory.earlierDeletion(topic, knownFrom)] as const]
     })
     if (corrected.length === 0) return
     if (undeleted.length > 0) {
-      // Save this before changing the deletion records, which are the only other sign of the missing queues.
+      // Save the wrongly deleted topics first: once their deletions are undone, nothing else shows the missing queues.
       damage.undeleted = [...new Set([...damage.undeleted, ...undeleted])]
       damage.save()
     }
@@ -100,7 +100,7 @@ export class TopicDeletions {
     for (const [topic, end] of corrected) this.#deletionsAhead.set(topic, end)
   }
 
-  /** Called after `correct`, with the master's topic table. Topics that the master lacks need no rebuilt queues. */
+  /** Takes the topics that the master no longer has off the list of wrongly deleted topics to rebuild. */
   settleUndeleted(isTopic: (name: string) => boolean): void {
     const { damage } = this.#parts
     if (damage.undeleted.length === 0) return
@@ -128,8 +128,8 @@ export class TopicDeletions {
   }
 
   /**
-   * Restores the deletion offsets that recovery has lowered to the log end. For a store that may fetch the lost end of
-   * its log, and restarts before it accepts messages.
+   * Moves topic deletions that recovery has clamped to the log end back to their original offsets, because the lost end
+   * of the log may still be fetched from a replica. The store restarts before it accepts messages.
    * @throws the disk's error
    */
   expectLostEnd(): void {
@@ -145,7 +145,7 @@ export class TopicDeletions {
     return record.physicalOffset < (this.#deletionsAhead.get(record.topic) ?? 0)
   }
 
-  /** Saves deletions from before a new replica's log start. They affect no queue, but do affect timers in segments. */
+  /** Saves topic deletions from before a new replica's log start. They still apply to timer messages in segments. */
   #saveDeletionsBeforeLog(deletions: ReadonlyMap<string, number>): void {
     const { deletionsFrom, inventory, log } = this.#parts
     const unknown = [...deletions].filter(

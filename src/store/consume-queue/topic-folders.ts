@@ -34,8 +34,8 @@ export class TopicFolders {
   /** Topics, in lower case, whose folder was created on Windows and has `!` in place of `|`. */
   readonly #withoutPipes = new Set<string>()
   /** On a disk that ignores case: the topic of each folder without a suffix, by its name in lower case. */
-  readonly #owners = new Map<string, string>()
-  /** The topic of each shortened folder. Undefined until `recognize` is called for that topic. */
+  readonly #topicsByFolder = new Map<string, string>()
+  /** The topic of each folder with a shortened name. Undefined while that topic is not known yet. */
   readonly #shortened = new Map<string, string | undefined>()
   #ignoresCase = false
 
@@ -52,7 +52,7 @@ export class TopicFolders {
    */
   load(topics: Iterable<string> = []): void {
     this.#topicsWithCaseSuffix.clear()
-    this.#owners.clear()
+    this.#topicsByFolder.clear()
     this.#shortened.clear()
     this.#withoutPipes.clear()
     const at = this.#dir.lastIndexOf('/') + 1
@@ -90,8 +90,8 @@ export class TopicFolders {
     this.recognize(topic)
     if (!this.#ignoresCase || this.#topicsWithCaseSuffix.has(topic) || this.isShortened(topic)) return
     const name = lowerCase(topic)
-    const owner = this.#owners.get(name)
-    if (owner === undefined) this.#owners.set(name, topic)
+    const owner = this.#topicsByFolder.get(name)
+    if (owner === undefined) this.#topicsByFolder.set(name, topic)
     else if (owner !== topic) this.#topicsWithCaseSuffix.add(topic)
   }
 
@@ -99,8 +99,8 @@ export class TopicFolders {
   release(topic: string): void {
     if (this.isShortened(topic)) this.#shortened.delete(shortenedFolderName(topic))
     const name = lowerCase(topic)
-    if (!this.#topicsWithCaseSuffix.delete(topic) && this.#owners.get(name) === topic)
-      this.#owners.delete(name)
+    if (!this.#topicsWithCaseSuffix.delete(topic) && this.#topicsByFolder.get(name) === topic)
+      this.#topicsByFolder.delete(name)
   }
 
   /** Name of a topic's folder, whether it exists or not. */
@@ -115,15 +115,17 @@ export class TopicFolders {
   #nameOf(topic: string): string {
     if (this.#topicsWithCaseSuffix.has(topic)) return withCaseSuffix(topic)
     if (!this.#ignoresCase) return topic
-    return (this.#owners.get(lowerCase(topic)) ?? topic) === topic ? topic : withCaseSuffix(topic)
+    return (this.#topicsByFolder.get(lowerCase(topic)) ?? topic) === topic ? topic : withCaseSuffix(topic)
   }
 
-  /** Topic of the folder with this name. Undefined if the folder is `unrecognized`. */
+  /** Topic of the folder with this name. Undefined for a shortened name whose topic is not known yet. */
   topicOf(folder: string): string | undefined {
     if (SHORTENED_NAME_PATTERN.test(folder)) return this.#shortened.get(folder)
     const name = withPipes(folder)
     return (
-      decodeCaseSuffix(name) ?? (this.#ignoresCase ? this.#owners.get(lowerCase(name)) : undefined) ?? name
+      decodeCaseSuffix(name) ??
+      (this.#ignoresCase ? this.#topicsByFolder.get(lowerCase(name)) : undefined) ??
+      name
     )
   }
 }

@@ -21,7 +21,7 @@ export interface QueueFolder {
 export class UnreadableQueueError extends MqError {
   /** Which queue is unreadable and why, without advice for the operator. */
   readonly finding: string
-  /** Error code of the disk; see `errnoOf`. */
+  /** The operating system's error code, such as `EIO`. */
   readonly code: string | undefined
 
   constructor({ topic, queueId }: QueueFolder, cause: unknown, nextStep = OPERATOR_ADVICE) {

@@ -2,7 +2,7 @@ import type { FileSequence } from '../files/file-sequence.ts'
 import type { ChecksumVerdict, ReadCheck } from '../files/read-check.ts'
 import { CQ_ENTRY_BYTES } from './queue-entry.ts'
 
-/** Holds the new content of spread queue files in memory until the disk has space. Reads return this content. */
+/** Holds the content of rewritten queue files in memory until the disk has space. Reads return this content. */
 export class UnwrittenSpreads implements ReadCheck {
   /** The unwritten content of each file, by the file's start offset. */
   readonly contents = new Map<number, Buffer>()

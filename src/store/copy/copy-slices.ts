@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 
-/** Replicated log bytes that are applied in one step. They can hold 170 records, and each can open a queue. */
+/** Replicated log bytes applied in one step. Small, because each of up to 170 records may have to open a queue. */
 export const COPY_STEP_BYTES = 16 * 1024
 
 /** Maximum number of steps before the copy yields to the event loop. */
@@ -18,7 +18,7 @@ export class CopySlices {
 
   /**
    * Counts copied bytes.
-   * @returns whether the next ones must wait for `pause`
+   * @returns whether the copy must yield to the event loop (`pause`) before it continues
    */
   isDue(bytes: number): boolean {
     this.#bytes += bytes

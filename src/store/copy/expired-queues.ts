@@ -56,17 +56,17 @@ export class ExpiredQueues {
 
   /** Encodes the ends of all expired queues for another replica. @throws the disk's error */
   async encode(): Promise<Buffer> {
-    const { ends } = await this.#find({ logStart: 0, after: '' }, Number.POSITIVE_INFINITY)
+    const { ends } = await this.#collectPage({ logStart: 0, after: '' }, Number.POSITIVE_INFINITY)
     return Buffer.from(JSON.stringify({ ends }))
   }
 
   /**
-   * Responds to `completeFrom` of another replica.
+   * Returns one page of the end offsets of expired queues, as requested by another replica.
    * @throws the disk's error
    */
   async page(request: PageRequest): Promise<Buffer> {
     const { confirmedEnd: logEnd, log } = this.#parts.store
-    const found = await this.#find(request, logEnd < request.logStart ? 0 : PAGE_QUEUES)
+    const found = await this.#collectPage(request, logEnd < request.logStart ? 0 : PAGE_QUEUES)
     return Buffer.from(JSON.stringify({ logStart: log.minOffset, logEnd, ...found }))
   }
 
@@ -106,7 +106,7 @@ export class ExpiredQueues {
   }
 
   /** Collects the ends of expired queues for one page. `next` is set if topics are left. */
-  async #find(
+  async #collectPage(
     { after, logStart }: PageRequest,
     countMax: number,
   ): Promise<{ ends: ExpiredEnd[]; next: string | undefined }> {
@@ -120,7 +120,7 @@ export class ExpiredQueues {
     for (const topic of topics) {
       if (count >= countMax) break
       if (slices.isDue()) await slices.pause()
-      count += await this.#findIn({ topic, logStart }, slices, found)
+      count += await this.#collectFromTopic({ topic, logStart }, slices, found)
       last = topic
     }
     const ends = [...found]
@@ -131,7 +131,7 @@ export class ExpiredQueues {
   }
 
   /** Adds a topic's expired queues to `found`, and returns the topic's number of queues. */
-  async #findIn(
+  async #collectFromTopic(
     { logStart, topic }: { readonly logStart: number; readonly topic: string },
     slices: WorkSlices,
     found: Map<ConsumeQueue, number>,
@@ -155,7 +155,7 @@ export class ExpiredQueues {
     await this.save()
   }
 
-  /** Like `applyEnds`, but yields between queues. `save` must follow. */
+  /** Applies another replica's ends of expired queues, yielding between queues. Call `save` to make them durable. */
   *applyEndsInSteps(content: Buffer): Steps {
     for (const each of readEnds(JsonFields.ofBody(content, 'expired queues'))) {
       orIfUnreadable(false, () => this.#extendQueue(each))
@@ -163,7 +163,7 @@ export class ExpiredQueues {
     }
   }
 
-  /** Like `applyEnds`, for decoded ends. The queues change at once; the promise resolves when they are durable. */
+  /** Extends expired queues to these end offsets at once. The promise resolves when the change is durable. */
   async continueAt(ends: readonly ExpiredEnd[]): Promise<void> {
     for (const each of ends) this.#extendQueue(each)
     await this.save()
@@ -175,8 +175,8 @@ export class ExpiredQueues {
   }
 
   /**
-   * Log offset for the placeholder entry of an expired record. With segments it is just before the log start, because
-   * recovery removes queues that begin before their topic's deletion, which such a store remembers.
+   * Log offset for the placeholder entry of an expired record: 0, or just before the log start in a store with
+   * segments. Such a store remembers old topic deletions, and recovery would remove a queue that begins before one.
    */
   positionOf(topic: string): number {
     const { log } = this.#parts.store

@@ -28,7 +28,7 @@ const NEXT_PAGE_MS_MAX = 30_000
 /** Queues that are opened per turn. */
 const QUEUES_PER_TURN = 32
 
-/** Serves this store's confirmed records from segments and log. Damage is never reported as "no records". */
+/** Serves this store's confirmed records to other replicas, from segments and log. Damage is reported as such. */
 export class LocalRecords implements RecordSource {
   readonly #messageStore: MessageStore
   readonly #isMaster: boolean
@@ -79,7 +79,7 @@ export class LocalRecords implements RecordSource {
     )
   }
 
-  /** Like `read`, but reports all offsets that neither a run nor the log covers as `missing`. */
+  /** Reads a range of a queue, and reports all offsets that neither a segment nor the log covers as `missing`. */
   readKnown(range: QueueRange): Promise<RecordPage> {
     return this.#page(range, () => this.#readKnown(range))
   }
@@ -135,7 +135,7 @@ export class LocalRecords implements RecordSource {
     const sealedEnd = this.#store.segments.sealedEnd(range)
     const queue = this.#store.queues.existing(range.topic, range.queueId)
     if (!queue || from >= queue.maxOffset)
-      return emptyPart(this.#store.damage.isNeeded ? 'waiting' : 'missing', end)
+      return emptyPart(this.#store.damage.isRepairRequired ? 'waiting' : 'missing', end)
     if (from < queue.localStart) return emptyPart('expired', Math.min(queue.localStart, end))
     const { decidedEnd } = queue
     if (from < Math.min(decidedEnd, sealedEnd))
@@ -147,7 +147,7 @@ export class LocalRecords implements RecordSource {
     return part?.kind === 'records' ? this.#committedOf(queue, from, part) : part
   }
 
-  /** Filters out markers and aborted records. Stops before an open transaction, unless the part begins inside one. */
+  /** Removes transaction markers and aborted records. Stops before an open transaction, unless `from` is inside it. */
   #committedOf(queue: ConsumeQueue, from: number, part: RecordPart): RecordPart {
     const { features, retentionRules } = this.#store
     if (!retentionRules) return part

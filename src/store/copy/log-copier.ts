@@ -18,7 +18,7 @@ interface Parts {
   readonly redispatch: Redispatch
   /** Whether the master has deleted the record's topic after storing the record. */
   readonly isDeleted: (record: RecordScan) => boolean
-  /** Runs `append`, on a full disk too if `MessageStore.copyRefusal` allows it. */
+  /** Runs `append` with permission to use a full disk's reserve, if replication may currently use it. */
   readonly admit: (append: () => void) => void
   /** Called for a damaged record that no replica can repair. */
   readonly onDamaged: (record: RecordScan) => void
@@ -45,8 +45,7 @@ export class LogCopier {
   }
 
   /**
-   * Checks that the other log continues where this one ends. It does not if a write has failed here
-   * after the bytes had arrived.
+   * Checks that the master's next bytes continue at this log's expected offset. They do not after a failed local write.
    * @throws MqError badFrame
    */
   checkNext(offset: number): void {

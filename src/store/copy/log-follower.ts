@@ -11,8 +11,8 @@ import type { Redispatch } from '../dispatch/redispatch.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { COPY_STEP_BYTES, type CopySlices } from './copy-slices.ts'
 
-/** Number of bytes that `adopt` rewrites at once. */
-const ADOPT_BYTES = 4 * 1024 * 1024
+/** Number of bytes rewritten at once when a Raft member keeps its uncommitted log after a start. */
+const REWRITE_CHUNK_BYTES = 4 * 1024 * 1024
 
 interface Parts {
   readonly log: CommitLog
@@ -75,7 +75,7 @@ export class LogFollower {
     const { files } = log
     for (let at = log.end; at < end; ) {
       const start = files.startOf(at)
-      const bytes = this.#readFile(at, Math.min(end, start + files.fileBytes, at + ADOPT_BYTES))
+      const bytes = this.#readFile(at, Math.min(end, start + files.fileBytes, at + REWRITE_CHUNK_BYTES))
       writeAll(files.fileAt(start), bytes, at - start)
       files.datasyncSync(start)
       at += bytes.length
@@ -114,14 +114,14 @@ export class LogFollower {
     return true
   }
 
-  /** From now on, this machine appends its own messages. All earlier ones must be confirmed. */
+  /** Switches to leading: this machine now appends its own messages. All earlier ones must be confirmed. */
   lead(): void {
     const { pipeline, time } = this.#parts
     time.open(Math.max(pipeline.confirmedMs, pipeline.resumeMs))
     pipeline.isCopy = false
   }
 
-  /** Accepts nothing more, and forgets what is not confirmed. The store must be closed next. */
+  /** Stops all appends and drops the unconfirmed messages. The store must be closed next. */
   abandon(): void {
     const { admission, log, mark, pipeline } = this.#parts
     if (log.hasFailedSync) mark.set(log.durableEnd)

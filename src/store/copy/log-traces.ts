@@ -9,7 +9,7 @@ import { emptyPart, type RecordPart } from './record-source.ts'
 
 const WALK_BYTES = 512 * 1024
 
-/** Builds the traces that sorting would write for the first part of a log range. Undefined if it has been deleted. */
+/** Builds the traces (bodiless record copies) for the start of a log range. Undefined if the range is deleted. */
 export async function tracesInLog(store: MessageStore, range: Range): Promise<RecordPart | undefined> {
   const { excerpts, retentionRules, log } = store
   const { from } = range

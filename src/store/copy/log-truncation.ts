@@ -22,9 +22,9 @@ const READ_BYTES = 4 * 1024 * 1024
 interface TruncationPlan {
   /** Offset at which the log must end; 0 to begin again with an empty one. */
   readonly endsAt: number
-  /** Whether the files of a log that is replaced are kept in `ternmq/cut`. */
+  /** Whether the old log files are moved to `ternmq/cut` instead of being deleted. */
   readonly isKept: boolean
-  /** Whether old log files go to `ternmq/expired` (unless `isKept`), because the master has deleted some of them. */
+  /** Whether old log files are moved to `ternmq/expired`, as the master has deleted some. `isKept` overrides this. */
   readonly isExpired?: boolean
   /** Whether the old segments are kept in `ternmq/expired`. They may have messages that the group lacks. */
   readonly keepsSegments?: boolean
@@ -76,8 +76,8 @@ export class LogTruncation {
   }
 
   /**
-   * Copies the messages from an offset on, as `ternmq store restore` reads them. The store may be
-   * open, but must not get messages.
+   * Backs up the messages from a log offset on, for `ternmq store restore`. The store may be open, but must not get
+   * messages.
    * @returns undefined when there are none
    */
   save(store: MessageStore, { clock }: Pick<Host, 'clock'>, from: number): CutReport | undefined {
@@ -90,9 +90,9 @@ export class LogTruncation {
     this.#savePlan({ ...plan, isCut: false })
   }
 
-  /** Plans to drop the whole log, for a replica so far behind that others have its next messages only in segments. */
+  /** Plans to drop the whole log, because this replica is so far behind that the others' logs begin after its end. */
   planStartOver(completeAt: number): void {
-    // Keep files that were set aside earlier: they are worth more than the unfinished copy that replaced them.
+    // Do not overwrite an earlier backup in `ternmq/replaced`: it is worth more than this unfinished copy.
     const isReplaced = !this.#disk.statSync(REPLACED_FOLDER.pathIn(this.#rootDir))
     this.plan({ endsAt: 0, isKept: false, isReplaced, completeAt })
   }
@@ -125,7 +125,7 @@ export class LogTruncation {
     this.#remove(files.removedBy('truncation'))
     if (plan.endsAt === 0) {
       this.#setAside(plan, settings)
-      this.#removeLog(host, settings, this.#keptIn(plan))
+      this.#removeLog(host, settings, this.#backupDirFor(plan))
       for (const dir of segmentDirs(settings)) this.#emptyFolder(dir)
       this.#remove(files.removedBy('logReset'))
     } else {
@@ -138,7 +138,7 @@ export class LogTruncation {
       } finally {
         await store.close()
       }
-      // An `abort` file means that queues and positions are not durable, so the plan must not be deleted yet.
+      // Keep the plan while an `abort` file exists, because the truncated store is not durable yet.
       if (ABORT_FILE.existsIn(this.#disk, this.#rootDir))
         throw new MqError(
           'storeUnreadable',
@@ -172,7 +172,7 @@ export class LogTruncation {
       setAside(this.#disk, { rootDir, dir, target: `${REPLACED_FOLDER.pathIn(rootDir)}/commitlog` })
   }
 
-  #keptIn({ isExpired, isKept }: TruncationPlan): string | undefined {
+  #backupDirFor({ isExpired, isKept }: TruncationPlan): string | undefined {
     if (isKept) return this.#cutDir
     return isExpired ? this.expiredDir : undefined
   }

@@ -5,7 +5,7 @@ export interface RecordSource {
   state(): Promise<SourceState>
   /** Lists the replica's queues page by page. `after` is the previous page's `next`, or empty for the first. */
   list(after: string): Promise<QueueList>
-  /** Reads from the beginning of a range. */
+  /** Reads one page of records from the beginning of a range of queue offsets. */
   read(range: QueueRange): Promise<RecordPage>
 }
 
@@ -31,9 +31,9 @@ export interface QueueList {
 }
 
 /**
- * `records`: offsets without a record have none any more. `expired`: the queue begins later. `waiting`: the
- * replica is repairing them itself. `missing`: it does not have them. `undecided`: like `records`, from the first
- * open transaction on, so with markers and aborted records.
+ * Kinds of reply to a read. `records`: the records; skipped offsets are deleted. `expired`: the queue begins later.
+ * `waiting`: the replica is repairing the range. `missing`: it lacks the range. `undecided`: records from the first
+ * open transaction on, with markers and aborted records.
  */
 export const PAGE_KINDS = ['records', 'expired', 'waiting', 'missing', 'undecided'] as const
 
@@ -46,7 +46,7 @@ export interface RecordPart {
 }
 
 export interface RecordPage extends RecordPart {
-  /** Changes when the replica rewrites the queue's segments before the end of the range. */
+  /** Fingerprint of the queue's segments up to the end of the range. It changes when the replica rewrites them. */
   readonly version: string
 }
 
@@ -54,7 +54,7 @@ export function hasRecords(kind: RecordPart['kind'] | undefined): boolean {
   return kind === 'records' || kind === 'undecided'
 }
 
-/** A part without records. */
+/** Returns a reply that has no records. */
 export function emptyPart(kind: RecordPart['kind'], next: number): RecordPart {
   return { kind, next, records: Buffer.alloc(0) }
 }

@@ -16,9 +16,9 @@ interface Store {
 }
 
 /**
- * Opens the segments, without those that depend on a part of the log that is cut off.
- * A replica that cannot tell which of them are valid sets all aside, and copies them again.
- * @returns whether `salvagingSegments` must follow the recovery
+ * Opens the segments, except those that depend on a truncated part of the log. A replica that cannot tell which are
+ * valid moves all aside, and copies them again.
+ * @returns whether the manifest must be rebuilt after the recovery (`salvagingSegments`)
  * @throws MqError storeUnreadable without replicas; the disk's error
  */
 export function* openingSegments(
@@ -27,7 +27,7 @@ export function* openingSegments(
 ): Steps<boolean> {
   const { disk, log } = host
   const cutAt = settings.endsAt
-  // A store that is opened only to truncate a replica's log does not know that it has replicas.
+  // A pending truncation also means a replica, because a store opened only for that is not told of its replicas.
   const isReplica = damage.hasReplicas() || (cutAt !== undefined && !settings.isRebuild)
   try {
     yield* segments.opening()

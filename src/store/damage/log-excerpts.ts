@@ -3,7 +3,7 @@ import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { withReadFunction } from '../checksums/block-check.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
-import { RecordSurvey } from '../checksums/record-survey.ts'
+import { RecordRangeValidator } from '../checksums/record-survey.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
@@ -18,7 +18,7 @@ export interface LogExcerpt extends Range {
   readonly bad: RangeSet
 }
 
-/** What a replica can copy next from this log. With neither bytes nor a gap, it must wait for a repair. */
+/** The next log part for a replica to copy. If it has neither bytes nor a gap, the replica waits for a repair. */
 export interface NextCopyPart {
   readonly bytes: number
   /** The records up to this log offset are lost, including one that the replica has partly received. */
@@ -34,7 +34,7 @@ interface Parts {
 
 /** Reads the log for repairs and for other replicas. Its methods throw the disk's errors. */
 export class LogExcerpts {
-  /** The log files, read without checksums. Known damage is flagged, but no slow search for more is made. */
+  /** The log files, read without verifying checksums. Only damage that is already known is reported. */
   readonly unchecked: LogBytes
   readonly #parts: Parts
 
@@ -89,7 +89,7 @@ export class LogExcerpts {
     const { repairedBytes } = damage
     const end = from + (await log.files.readRaw(target, from))
     const bytes = target.subarray(0, end - from)
-    // Drop the checksums of the lost file: the replica gets the placeholder, and checksums that instead.
+    // Drop the lost file's checksums, because the replica gets an empty placeholder that they do not match.
     if (holes.isLost(from)) checksums.forget(from, end)
     else if (log.files.check?.verify(bytes, from) !== 'intact') await checksums.scan(from, end)
     if (damage.repairedBytes !== repairedBytes) return this.readForCopy(target, from, copy)
@@ -103,7 +103,7 @@ export class LogExcerpts {
   }
 
   #gapsIn(range: Range): readonly Range[] {
-    return new RecordSurvey(this.unchecked).of(range).gaps
+    return new RecordRangeValidator(this.unchecked).of(range).gaps
   }
 
   /** Whether a gap is one record with a wrong CRC. Readers reject it, but a replica needs it for its queue offset. */

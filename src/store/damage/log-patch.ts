@@ -4,7 +4,7 @@ import { blocksOf, bytesIn, type LogExcerpt } from './log-excerpts.ts'
 
 /** Completes a damaged excerpt of this log with the intact parts of other replicas, in memory. */
 export class LogPatch {
-  /** The bytes of `core`, plus one block on each side to check that another replica has the same log. */
+  /** The local bytes of the blocks to repair, plus one block on each side to check that a replica's log matches. */
   readonly excerpt: LogExcerpt
   /** The blocks to repair. */
   readonly core: Range
@@ -20,7 +20,7 @@ export class LogPatch {
     this.#checksums = checksums
   }
 
-  /** The blocks of `core` that are not fully repaired yet. */
+  /** The blocks of this patch that are not fully repaired yet. */
   get missing(): RangeSet {
     return new RangeSet(blocksOf(this.core).filter(({ from, end }) => this.excerpt.bad.overlaps(from, end)))
   }

@@ -48,8 +48,8 @@ interface Parts {
 export class LogRepairWriter {
   readonly #parts: Parts
   /** Repaired ranges that are not synced yet. After a failed sync, the files may only appear to have them. */
-  readonly #unsynced = new RangeSet()
-  /** Records that were suspect before a repair. Kept, because a later repair can process their block again. */
+  readonly #unsyncedRanges = new RangeSet()
+  /** Valid-looking records that counted as damaged before a repair. Kept in case their block is repaired again. */
   readonly #suspected = new RangeSet()
   #hasNewEntries = false
 
@@ -57,7 +57,7 @@ export class LogRepairWriter {
     this.#parts = parts
   }
 
-  /** Lost log bytes, except those that have expired on other replicas or that `store rebuild` has accepted. */
+  /** Number of lost log bytes, except those expired on other replicas or accepted as lost by `store rebuild`. */
   get lostBytes(): number {
     const { damage, damaged, log } = this.#parts
     const lost = new RangeSet(damage.lost.ranges)
@@ -112,12 +112,12 @@ export class LogRepairWriter {
     if (!isOpen() || !log.files.has(core.from) || (changed.isEmpty && complete.length === 0)) return
     this.#suspected.delete({ from: 0, end: log.minOffset })
     for (const range of this.#parts.checksums.suspects.inside(core)) this.#suspected.add(range)
-    this.#write(patch)
+    this.#writePatch(patch)
     // Sync even if nothing was written now, because an earlier process may have died before its sync.
     await log.datasyncOld(core.from)
-    this.#unsynced.delete(core)
+    this.#unsyncedRanges.delete(core)
     if (!isOpen()) return
-    if (damage.isNeeded) await indexAgain(this.#dispatch(core))
+    if (damage.isRepairRequired) await indexAgain(this.#restoreQueueEntries(core))
     if (!isOpen()) return
     if (this.#hasNewEntries) await saveQueues()
     this.#hasNewEntries = false
@@ -148,11 +148,11 @@ export class LogRepairWriter {
     return Math.min(log.files.startOf(offset) + log.files.fileBytes, log.durableEnd, pipeline.confirmedEnd)
   }
 
-  #write({ changed, core, excerpt, wrongChecksumBlocks }: LogPatch): void {
+  #writePatch({ changed, core, excerpt, wrongChecksumBlocks }: LogPatch): void {
     const { cache, checksums, damage, holes, log } = this.#parts
     if (!changed.isEmpty) holes.reopen(log.files.startOf(core.from))
-    for (const range of changed.ranges) this.#unsynced.add(range)
-    for (const range of this.#unsynced.inside(core)) log.overwrite(bytesIn(excerpt, range), range.from)
+    for (const range of changed.ranges) this.#unsyncedRanges.add(range)
+    for (const range of this.#unsyncedRanges.inside(core)) log.overwrite(bytesIn(excerpt, range), range.from)
     for (const { from, end } of wrongChecksumBlocks.ranges) checksums.forget(from, end)
     checksums.rewritten(core.from, core.end, excerpt.bad.outside(core))
     cache.clear()
@@ -160,7 +160,7 @@ export class LogRepairWriter {
   }
 
   /** Restores the queue entries of the records in a repaired range. @returns the log offset of the first record */
-  #dispatch({ from, end }: Range): number {
+  #restoreQueueEntries({ from, end }: Range): number {
     const { deletions, excerpts, pipeline, queues, redispatch } = this.#parts
     // Examine the range again, to flag the records whose damage only the block checksums reveal.
     excerpts.examine({ from, end })
@@ -181,9 +181,7 @@ export class LogRepairWriter {
     return first
   }
 
-  /**
-   * Marks adjacent ranges for repair if the damage continues. A reader finds only one block of a zeroed or old file.
-   */
+  /** Marks adjacent ranges for repair too if the damage continues there, since readers report only single blocks. */
   #suspectNeighbours({ core, excerpt }: LogPatch): void {
     const { damage, log } = this.#parts
     const { from, end } = core

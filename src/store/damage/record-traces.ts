@@ -6,10 +6,10 @@ import type { Range } from '../files/range-set.ts'
 import { TRACE_TOPIC } from '../segments/run.ts'
 import type { Segments } from '../segments/segments.ts'
 
-/** The queue of traces. It exists only in segments. Its offsets are log offsets, so all replicas agree on them. */
+/** The queue of traces (bodiless record copies kept for recovery). Only in segments; its offsets are log offsets. */
 export const TRACE_QUEUE = { topic: TRACE_TOPIC, queueId: 0 } as const
 
-/** The only properties that recovery reads from a copy that points to its original, such as a delivered timer. */
+/** The properties that a trace keeps: all that recovery reads from a copied message, such as a delivered timer. */
 const COPY_PROPERTIES = [PropertyName.REAL_TOPIC, PropertyName.TIMER_DEL_UNIQKEY, PropertyName.UNIQ_KEY]
 
 /**
@@ -52,7 +52,7 @@ export class RecordTraces {
     return this.#trace
   }
 
-  /** Writes only `COPY_PROPERTIES`, so that a trace is no larger than its original. @returns the end of them */
+  /** Writes only the properties that recovery needs, to keep the trace small. @returns the position after them */
   #putCopyProperties({ buffer, propertiesAt, propertiesEnd }: RecordScan, at: number): number {
     const [{ body }, properties] = [this.#draft, this.#properties]
     properties.read(buffer, propertiesAt, propertiesEnd)

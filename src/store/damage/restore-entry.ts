@@ -22,7 +22,7 @@ export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, ent
   if (known?.physicalOffset === physicalOffset && known.bytes === bytes && known.count === count) return false
   const { files, maxOffset, tail } = queue
   if (endOf(entry) > maxOffset || (files.isEmpty && queueOffset < tail.from)) {
-    // Append the entry, then the later entries again: a queue that is only in memory restarts at this offset.
+    // Append the later entries again after this one, because appending truncates an in-memory queue at this offset.
     const entries = [entry]
     for (let next = Math.max(endOf(entry), tail.from); next < maxOffset; next = endOf(tail.entry(next)))
       entries.push(tail.entry(next))

@@ -8,8 +8,8 @@ import type { Segments } from '../segments/segments.ts'
 import { tracedRecordsIn } from './record-traces.ts'
 
 /**
- * Returns a log walk for rebuilding state. It skips only damage that no replica can repair.
- * @throws AwaitsRepair, as does the walk
+ * Returns a log iterator for rebuilding state. It skips only damage that no replica can repair.
+ * @throws AwaitsRepair for other damage, here or during the iteration
  */
 export function strictWalk(
   { damage, log }: { damage: LogDamage; log: CommitLog },
@@ -25,7 +25,8 @@ export function strictWalk(
 }
 
 /**
- * Yields the records of `strictWalk`, preceded by the traces of sorted records. Each is valid until the next.
+ * Yields the bodiless copies (traces) of records that left the log, then the log's records. Each is valid until the
+ * next.
  * @throws AwaitsRepair
  */
 export function* recordsAndTraces(
@@ -35,7 +36,7 @@ export function* recordsAndTraces(
 ): Generator<RecordScan, void, void> {
   yield* tracedRecordsIn(store.segments, { from, end: Math.min(end, store.log.minOffset) })
   const walk = strictWalk(store, from, end)
-  // Traces in segments from other replicas can replace records in a damaged part of a log file that still exists.
+  // Also read traces within the log's range: those copied from other replicas can stand in for damaged records.
   const traces = tracedRecordsIn(store.segments, { from: Math.max(from, store.log.minOffset), end })
   let trace = traces.next()
   while (walk.end < end && walk.next()) {
@@ -48,8 +49,8 @@ export function* recordsAndTraces(
 }
 
 /**
- * Returns a gap rule for a range that the log must have. It reports damage, and skips what no replica can repair.
- * @throws AwaitsRepair, as does the rule
+ * Returns a rule for log walks that reports all damage, but skips only what no replica can repair.
+ * @throws AwaitsRepair for other damage, here or when the rule is applied
  */
 export function skipOnlyLostGaps(
   damage: LogDamage,

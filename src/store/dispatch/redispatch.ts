@@ -22,7 +22,7 @@ export class QueueGapError extends Error {}
 /** Options for `Redispatch.queue`, which adds a log record to its queue again. */
 export interface RedispatchRules {
   readonly isWholeLog: boolean
-  /** Whether the queue files of deleted topics are known to be gone. A RocketMQ master reports deletions late. */
+  /** Whether all topic deletions are known and applied. Not so with a RocketMQ master, which reports them late. */
   readonly knowsDeletions?: boolean
   readonly deletedTopics: ReadonlyMap<string, number>
   readonly gaps: readonly LogGap[]
@@ -34,7 +34,7 @@ export interface RedispatchRules {
   readonly onJump?: (queueOffset: number, physicalOffset: number, gaps: readonly LogGap[]) => boolean
 }
 
-/** Called for a dispatched record with a `PRODUCER_MARK` (producer id and sequence). See `StoreOwner.marked`. */
+/** Called for each dispatched record that carries a producer id and sequence (`PRODUCER_MARK`). */
 export type ProducerMarkListener = (queue: ConsumeQueue, queueOffset: number) => void
 
 /** What a replicated record adds to its queue and to the key index. */
@@ -50,7 +50,7 @@ const [TRANSACTION_BITS, PREPARED, ROLLED_BACK] = [0xc, 4, 12]
 
 /** Adds records of the log to queues and key index again. */
 export class Redispatch {
-  /** Store time and offset of the last record; 0 and -1 before the first. */
+  /** Store time of the last dispatched record; 0 before the first. The next field is its log offset, or -1. */
   lastStoreMs = 0
   lastRecordAt = -1
   readonly #queues: ConsumeQueueTable
@@ -67,7 +67,7 @@ export class Redispatch {
   #topic = Buffer.alloc(0)
   #canHaveQueues = false
 
-  /** @param parts `onMark` is called by `queue`, `onCopiedMark` by `copied`, for records with a `PRODUCER_MARK` */
+  /** @param parts `onMark` and `onCopiedMark` get recovered and replicated records that have a producer sequence */
   constructor(parts: {
     queues: ConsumeQueueTable
     tagsCode: TagsCode
@@ -113,7 +113,7 @@ export class Redispatch {
   }
 
   /**
-   * First adds the queue's held-back record, if this record confirms its offset.
+   * Checks a record's queue offset. First adds an earlier out-of-sequence record if this one confirms it.
    * @returns whether this record is the next one of the queue
    */
   #isNextInQueue(queue: ConsumeQueue, record: ClaimedEntry, rules: RedispatchRules): boolean {
@@ -125,7 +125,7 @@ export class Redispatch {
     // The queue offset must be damaged if the skipped messages could not fit in the log since the last record.
     const aheadMax = (physicalOffset - Math.max(queue.lastRecordAt, 0)) / offsetBytesMin
     if (ahead > 0 && ahead > aheadMax) this.#strays.add(record)
-    else if (ahead !== 0) this.#strays.wait(queue, record)
+    else if (ahead !== 0) this.#strays.holdBack(queue, record)
     return ahead === 0
   }
 
@@ -149,7 +149,7 @@ export class Redispatch {
           to: physicalOffset,
         })
     }
-    // If two records claim this offset, the queue continues after the second, and the first becomes a stray.
+    // If two records claim this queue offset, keep the second and treat the first as having a damaged header.
     const other = queueOffset > 0 && queueOffset < maxOffset ? queue.logEntry(queueOffset) : undefined
     if (
       other?.queueOffset === queueOffset &&
@@ -165,7 +165,7 @@ export class Redispatch {
   }
 
   /**
-   * Adds the held-back records that no later record has confirmed to their queues.
+   * Adds the out-of-sequence records that no later record has confirmed to their queues.
    * @throws QueueGapError
    */
   #appendHeldBack(rules: RedispatchRules): void {
@@ -174,7 +174,7 @@ export class Redispatch {
       const end = queue?.maxOffset ?? 0
       const entry = queueOffset < end ? queue?.logEntry(queueOffset) : undefined
       const isThere = entry?.physicalOffset === physicalOffset
-      // A queue that was completed from the log already has this record and later ones.
+      // Skip the record if its queue already has it and later ones, because the queue was restored from the log.
       if (isThere && endOf(record) < end) continue
       const isLast = [record, entry].some((each) => each && endOf(each) === end)
       // The offset is free if it has this record, belongs to a recreated topic, or holds a damaged last record.
@@ -185,9 +185,7 @@ export class Redispatch {
     }
   }
 
-  /**
-   * Whether a record at offset 0 restarts a recreated topic. With known deletions, an older `holder` disproves that.
-   */
+  /** Whether a record at queue offset 0 starts a recreated topic. `holder` is the entry that has this offset now. */
   #isTopicRecreated(
     { queueOffset }: ClaimedEntry,
     holder: QueueEntry | undefined,
@@ -205,7 +203,7 @@ export class Redispatch {
    * Fills missing queue offsets with entries that point to damaged records, so that each such record has a queue.
    * @returns the log ranges of misplaced records
    */
-  #assignStrays({ fileBytes, gaps }: RedispatchRules): LogGap[] {
+  #fillMissingOffsets({ fileBytes, gaps }: RedispatchRules): LogGap[] {
     for (const { queue, ...entry } of this.#strays.placeholderEntries(gaps, fileBytes)) {
       queue.markUnverified(entry.queueOffset)
       this.#queues.writes.repair(queue, entry)
@@ -240,7 +238,7 @@ export class Redispatch {
    */
   finish(rules: RedispatchRules): LogGap[] {
     this.#appendHeldBack(rules)
-    const strays = this.#assignStrays(rules)
+    const strays = this.#fillMissingOffsets(rules)
     const gaps = [...rules.gaps, ...strays]
     if (gaps.length > 0)
       for (const queue of this.#queues.open())
@@ -248,7 +246,7 @@ export class Redispatch {
     return strays
   }
 
-  /** Log ranges of the misplaced records that are clearly the damaged ones. Complete after `finish`. */
+  /** Log ranges of the records whose queue or queue offset is clearly damaged. Complete once `finish` has run. */
   get disputed(): Range[] {
     return this.#strays.disputed
   }

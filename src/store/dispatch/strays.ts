@@ -17,7 +17,7 @@ interface PlaceholderEntry extends QueueEntry {
   readonly queue: ConsumeQueue
 }
 
-/** Offsets of a queue without a record in the log, and the log offsets of the records around them. */
+/** A range of queue offsets that have no record in the log, with the log offsets of the records around it. */
 interface MissingOffsets {
   readonly queue: ConsumeQueue
   readonly first: number
@@ -36,17 +36,17 @@ interface MissingOffsets {
 export class Strays {
   /** For each queue, the out-of-sequence record that is held back until its successor has been read. */
   readonly #heldBack = new Map<ConsumeQueue, ClaimedEntry>()
-  readonly #found: ClaimedEntry[] = []
+  readonly #strayRecords: ClaimedEntry[] = []
   readonly #straysWithRival = new Set<ClaimedEntry>()
   readonly #missingOffsets: MissingOffsets[] = []
 
-  /** Whether no record is held back until its successor has been read. */
+  /** Whether no out-of-sequence record is waiting for the next record of its queue to confirm it. */
   get isNoneWaiting(): boolean {
     return this.#heldBack.size === 0
   }
 
-  /** Keeps a record until the next one of its queue is read. */
-  wait(queue: ConsumeQueue, record: ClaimedEntry): void {
+  /** Holds back an out-of-sequence record until the next record of its queue is read. */
+  holdBack(queue: ConsumeQueue, record: ClaimedEntry): void {
     this.#heldBack.set(queue, record)
   }
 
@@ -81,9 +81,9 @@ export class Strays {
     return waiting !== undefined && endOf(waiting) === queueOffset
   }
 
-  /** Adds a stray. `hasRival`: another record has the same queue offset, and either could be the damaged one. */
+  /** Adds a record with a wrong queue or offset. `hasRival`: another record has that offset, and may be the bad one. */
   add(stray: ClaimedEntry, hasRival = false): void {
-    this.#found.push(stray)
+    this.#strayRecords.push(stray)
     if (hasRival) this.#straysWithRival.add(stray)
   }
 
@@ -92,37 +92,37 @@ export class Strays {
   }
 
   /**
-   * Returns the records without a successor, in the order of the log. A record that would begin a
-   * queue counts as a stray if another queue lacks it.
+   * Returns the out-of-sequence records that no later record has confirmed, in log order. One that would begin a new
+   * queue counts as damaged instead if it fills a gap in another queue.
    */
   takeHeldBack(): ClaimedEntry[] {
     const last = [...this.#heldBack.values()].sort((one, other) => one.physicalOffset - other.physicalOffset)
     this.#heldBack.clear()
     const strays = last.filter((record) => record.queue?.maxOffset === 0 && this.#missingOffsetsFor(record))
-    pushAll(this.#found, strays)
+    pushAll(this.#strayRecords, strays)
     const taken = new Set(strays)
     return last.filter((record) => !taken.has(record))
   }
 
   get found(): readonly ClaimedEntry[] {
-    return this.#found
+    return this.#strayRecords
   }
 
-  /** Log ranges of the strays that are clearly damaged, because no other record competes for their queue offset. */
+  /** Log ranges of the misplaced records that are clearly damaged, as no other record claims their queue offset. */
   get disputed(): Range[] {
-    return this.#found
+    return this.#strayRecords
       .filter((stray) => !this.#straysWithRival.has(stray))
       .map(({ bytes, physicalOffset }) => ({ from: physicalOffset, end: physicalOffset + bytes }))
   }
 
   /**
-   * Returns what most likely was at the missing offsets of queues: a stray, or a damaged part of
-   * the log.
+   * Yields placeholder entries for missing queue offsets, pointing to the misplaced record or damaged range that
+   * probably had them.
    * @param gaps damaged parts, in the order of the log
    * @param fileBytes size of the log's files
    */
   *placeholderEntries(gaps: readonly LogGap[], fileBytes: number): Generator<PlaceholderEntry> {
-    const strayHoles = this.#found.map((stray) => ({ stray, hole: this.#missingOffsetsFor(stray) }))
+    const strayHoles = this.#strayRecords.map((stray) => ({ stray, hole: this.#missingOffsetsFor(stray) }))
     for (const hole of this.#missingOffsets) {
       const next = gaps[firstIndex(0, gaps.length, (index) => (gaps[index]?.from ?? 0) > hole.from)]
       const damaged = next && next.end <= hole.to ? placeholderRangeOf(next, fileBytes) : undefined

@@ -3,7 +3,7 @@ export interface Block {
   readonly buffer: Buffer
   /** Bytes read. Less than the buffer's length if the file was still growing. */
   readonly bytes: number
-  /** One bit for each part that has matched its checksum. Set by the readers. */
+  /** Bit mask with one bit for each part of the block that a reader has verified against its checksum. */
   checked: number
 }
 
@@ -11,11 +11,11 @@ interface Loading {
   readonly done: Promise<Block>
 }
 
-/** Maximum number of free buffers kept per size. One read can load so many blocks. */
-const SPARES_MAX = 16
+/** Maximum number of free buffers kept per size. It equals the number of blocks that one read can load. */
+const SPARE_BUFFERS_MAX = 16
 
-/** Maximum number of dropped buffers kept during one read. */
-const DROPPED_MAX = 32
+/** Maximum number of buffers of evicted blocks that are kept for reuse during one read. */
+const DROPPED_BUFFERS_MAX = 32
 
 /**
  * Cache of file blocks with least-recently-used eviction, at most `bytesMax` in size. Concurrent
@@ -134,7 +134,7 @@ export class BlockCache {
   #recycleBuffer(buffer: Buffer): void {
     const spares = this.#spareBuffers.get(buffer.length)
     if (!spares) this.#spareBuffers.set(buffer.length, [buffer])
-    else if (spares.length < SPARES_MAX) spares.push(buffer)
+    else if (spares.length < SPARE_BUFFERS_MAX) spares.push(buffer)
   }
 
   #remove(key: number): void {
@@ -142,7 +142,7 @@ export class BlockCache {
     if (!block) return
     this.#blocks.delete(key)
     this.#bytes -= block.buffer.length
-    if (this.#droppedBuffers.length < DROPPED_MAX) this.#droppedBuffers.push(block.buffer)
+    if (this.#droppedBuffers.length < DROPPED_BUFFERS_MAX) this.#droppedBuffers.push(block.buffer)
     if (key !== this.#lastKey) return
     this.#lastKey = -1
     this.#lastBlock = undefined

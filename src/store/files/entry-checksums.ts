@@ -22,7 +22,7 @@ const ENTRY_BYTES = 20
 const CRC_BYTES = 4
 
 /** Maximum number of checksum lists in memory. There is one list per log file. */
-const LISTS_MAX = 16
+const CACHED_LISTS_MAX = 16
 
 /** Consecutive entries of one file. */
 export interface ConsecutiveEntries {
@@ -61,7 +61,7 @@ export class EntryChecksums {
   readonly #logger: Logger
   /** The checksum lists in memory, by the start offset of their log file, in the order of loading. */
   readonly #lists = new Map<number, Set<number>>()
-  readonly #unwritten = new Map<number, number[]>()
+  readonly #unwrittenChecksums = new Map<number, number[]>()
 
   /** @param parts `files` are the log's files */
   constructor(parts: { disk: Disk; rootDir: string; files: FileSequence; logger: Logger }) {
@@ -70,7 +70,7 @@ export class EntryChecksums {
     this.#logger = parts.logger
   }
 
-  /** Whether a group, or its first entries, are known to be right. */
+  /** Whether this group of entries has a saved checksum that matches, so that it need not be compared with the log. */
   has(group: ConsecutiveEntries): boolean {
     const start = this.#startOf(group, group.entries.length)
     return this.#files.has(start) && this.#listOf(start).has(crcOf(group))
@@ -100,8 +100,8 @@ export class EntryChecksums {
 
   /** Appends the new checksums to their files. */
   write(): void {
-    for (const [start, crcs] of this.#unwritten) {
-      this.#unwritten.delete(start)
+    for (const [start, crcs] of this.#unwrittenChecksums) {
+      this.#unwrittenChecksums.delete(start)
       if (!this.#files.has(start)) continue
       const content = Buffer.alloc(crcs.length * CRC_BYTES)
       for (const [index, crc] of crcs.entries()) putInt32(content, index * CRC_BYTES, crc)
@@ -109,7 +109,7 @@ export class EntryChecksums {
     }
   }
 
-  /** Deletes the lists of log files that have expired. */
+  /** Deletes the entry checksums that belong to expired log files. */
   expire(): void {
     for (const start of this.#lists.keys()) if (!this.#files.has(start)) this.#lists.delete(start)
     this.#runLoggingErrors(() => this.#folder.deleteBefore(this.#files.firstOffset))
@@ -117,9 +117,9 @@ export class EntryChecksums {
 
   #add(start: number, crc: number): void {
     this.#lists.get(start)?.add(crc)
-    const unwritten = this.#unwritten.get(start)
+    const unwritten = this.#unwrittenChecksums.get(start)
     if (unwritten) unwritten.push(crc)
-    else this.#unwritten.set(start, [crc])
+    else this.#unwrittenChecksums.set(start, [crc])
   }
 
   #startOf({ entries, offsetAt }: ConsecutiveEntries, end: number): number {
@@ -129,12 +129,13 @@ export class EntryChecksums {
   #listOf(start: number): Set<number> {
     const known = this.#lists.get(start)
     if (known) return known
-    const list = new Set(this.#unwritten.get(start))
+    const list = new Set(this.#unwrittenChecksums.get(start))
     this.#runLoggingErrors(() => {
       const content = this.#folder.read(start, 0, this.#sizeOf(start))
       for (let at = 0; at < content.length; at += CRC_BYTES) list.add(int32At(content, at))
     })
-    for (const oldest of this.#lists.keys()) if (this.#lists.size >= LISTS_MAX) this.#lists.delete(oldest)
+    for (const oldest of this.#lists.keys())
+      if (this.#lists.size >= CACHED_LISTS_MAX) this.#lists.delete(oldest)
     this.#lists.set(start, list)
     return list
   }

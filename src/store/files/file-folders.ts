@@ -67,7 +67,7 @@ export class FileFolders {
 
   /** Folder of the file that begins at `start`. For an unknown file, the folder in which it would be created. */
   dirOf(start: number, fileBytes: number): string {
-    return this.#dirs.get(start) ?? this.#choose(start / fileBytes)
+    return this.#dirs.get(start) ?? this.#chooseFolder(start / fileBytes)
   }
 
   /** Chooses the folder of a new file. If an earlier attempt to create the file failed, its folder is kept. */
@@ -82,7 +82,7 @@ export class FileFolders {
     this.#dirs.delete(start)
   }
 
-  #choose(number: number): string {
+  #chooseFolder(number: number): string {
     const free = this.#writable.filter((dir) => !this.#isFull(dir))
     const dirs = free.length > 0 ? free : this.#writable
     return dirs[number % dirs.length] as string

@@ -22,7 +22,7 @@ export interface HoleRule {
   readonly accepts: (start: number) => boolean
 }
 
-/** A disk that may also be able to report which data its device has lost. */
+/** A disk that may also report which data the storage hardware has lost. */
 type LossReportingDisk = Disk & Partial<Pick<LossTolerantDisk, 'hasLost'>>
 
 const NO_HOLES: HoleRule = { has: () => false, accepts: () => false }
@@ -44,12 +44,12 @@ export class FileSequence {
   #fileBytes: number
   /** Start offsets, ascending, without gaps. */
   #starts: number[] = []
-  /** The most recently used file, which is usually used next. Caching its path avoids building the string again. */
+  /** Start offset of the most recently used file, whose path is cached because it is usually needed again. */
   #usedStart = -1
   #usedPath = ''
   /** Whether files were created or deleted since `syncNames`. */
   #hasNewNames = false
-  /** Whether syncing the folder has failed: later syncs would not make these names durable. */
+  /** Whether syncing the folder has failed. A later sync would then not make the new file names durable. */
   #hasFailedDirSync = false
 
   /** @param parts `entryBytes`: existing files of another size are accepted if they hold whole entries */
@@ -102,7 +102,7 @@ export class FileSequence {
       if (this.#starts.length > 0) this.#fillGap(start, repairsFrom, holes)
       this.#starts.push(start)
       const mayBeShort = index === names.length - 1 || start + this.fileBytes > repairsFrom
-      this.#checkSize(start, mayBeShort || holes.has(start))
+      this.#ensureFullSize(start, mayBeShort || holes.has(start))
     }
     // The previous process may have been killed after creating a file and before syncing its name.
     if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#hasNewNames = true
@@ -131,11 +131,11 @@ export class FileSequence {
    * @throws MqError storeUnreadable if it is too large; the disk's error
    */
   restoreSize(offset: number): void {
-    if (this.has(offset)) this.#checkSize(this.startOf(offset), true)
+    if (this.has(offset)) this.#ensureFullSize(this.startOf(offset), true)
   }
 
   /** Extends a file to its full size if the process died while creating it. */
-  #checkSize(start: number, mayBeShort: boolean): void {
+  #ensureFullSize(start: number, mayBeShort: boolean): void {
     const path = this.pathOf(start)
     const sizeBytes = this.#disk.statSync(path)?.sizeBytes ?? 0
     if (sizeBytes === this.fileBytes) return
@@ -187,7 +187,7 @@ export class FileSequence {
     return this.#folders?.dirOf(start, this.#fileBytes) ?? this.dir
   }
 
-  /** File that contains this offset; see `HandlePool.use`. */
+  /** Returns the open file that contains this offset. It is valid until the handle pool is used again. */
   fileAt(offset: number, use?: HandleUse): File {
     const start = this.startOf(offset)
     if (start !== this.#usedStart) {
@@ -331,7 +331,7 @@ export class FileSequence {
     return deleted
   }
 
-  /** Whether the data that reads return between two offsets is on the device; see `Disk.isOnDeviceSync`. */
+  /** Whether the data that reads return between two offsets is really on disk, and not only in the page cache. */
   isOnDevice(from: number, end: number): boolean {
     return this.#starts.every((start) => {
       const [first, last] = [Math.max(from - start, 0), Math.min(end - start, this.fileBytes)]
@@ -340,8 +340,8 @@ export class FileSequence {
   }
 
   /**
-   * Whether reads between two offsets have found data that the device has lost. Default for `end`:
-   * the end of the sequence.
+   * Whether reads between two offsets have found data that the disk has lost. Default for `end`: the end of the
+   * sequence.
    */
   hasLost(from: number, end: number = this.endOffset): boolean {
     return this.#starts.some((start) => {
@@ -398,7 +398,7 @@ export class FileSequence {
     }
   }
 
-  /** Writes asynchronously to the file that begins at `start`; see `File.write`. */
+  /** Writes asynchronously to the file that begins at `start`, and returns the number of bytes written. */
   async write(start: number, buffers: readonly Buffer[], position: number): Promise<number> {
     const pin = this.#handles.pin(this.pathOf(start))
     try {
@@ -426,7 +426,7 @@ export class FileSequence {
     return bytes
   }
 
-  /** Like `readSync`, for callers that check the bytes themselves. */
+  /** Reads like `readSync`, but without verifying checksums, for callers that check the bytes themselves. */
   readRawSync(target: Buffer, offset: number): number {
     let done = 0
     while (done < target.length && this.has(offset + done)) {
@@ -442,9 +442,9 @@ export class FileSequence {
   }
 
   /**
-   * Finds the end of the last non-zero byte from `from` on, in the file that begins at `start`.
-   * Returns `from` when there is none.
-   * @param isCached see `Disk.dataEndSync`
+   * Finds the end of the last non-zero byte from `from` on, in the file that begins at `start`. Returns `from` when
+   * there is none.
+   * @param isCached whether to include data that only the page cache has after a failed sync
    */
   dataEnd(start: number, from: number, isCached: boolean): number {
     return start + this.#disk.dataEndSync(this.pathOf(start), from - start, isCached)
@@ -455,7 +455,7 @@ export class FileSequence {
     return this.#verifyRead(target, offset, await this.readRaw(target, offset))
   }
 
-  /** Like `read`, for callers that check the bytes themselves. */
+  /** Reads asynchronously without verifying checksums, for callers that check the bytes themselves. */
   async readRaw(target: Buffer, offset: number): Promise<number> {
     const start = this.startOf(offset)
     const pin = this.#handles.pin(this.pathOf(start), 'read')
@@ -515,7 +515,7 @@ export function writeAll(file: File, bytes: Buffer, position: number): void {
   while (done < bytes.length) done += file.writeSync([bytes.subarray(done)], position + done)
 }
 
-/** Shared read-only buffer of zeros. Each new large buffer would bring a full garbage collection closer. */
+/** Shared read-only buffer of zeros. Allocating a large one each time would cause more full garbage collections. */
 let zeros = Buffer.alloc(0)
 
 /** Writes zeros to a part of a file, so that the file system allocates its blocks. */

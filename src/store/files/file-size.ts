@@ -17,7 +17,7 @@ export function sizeOfFiles(
   if (first === undefined) return setBytes
   const sizeBytes = disk.statSync(`${dir}/${first}`)?.sizeBytes ?? 0
   const distance = Number(second ?? first) - Number(first)
-  // A file of the configured size can be short too, because that size may come from another shortened file.
+  // The file is also too short if it has the configured size, but the file names are further apart than that.
   const isShort = sizeBytes < setBytes || (sizeBytes === setBytes && distance > setBytes)
   const found = isShort && second !== undefined ? distance : sizeBytes
   const fitsName = (second === undefined ? Number(first) : found) % setBytes === 0

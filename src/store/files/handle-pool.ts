@@ -5,7 +5,7 @@ import type { Disk, File, OpenMode } from '../../base/host.ts'
 export type HandleUse = 'read' | 'write'
 
 /** A file that stays open until `release`, even if the pool closes it. */
-export interface Pin {
+export interface PinnedFile {
   readonly file: File
   release(): void
 }
@@ -56,7 +56,7 @@ export class HandlePool {
    * Keeps the file open during an asynchronous call. Otherwise its handle could be closed and its
    * number reused for another file.
    */
-  pin(path: string, use: HandleUse = 'write'): Pin {
+  pin(path: string, use: HandleUse = 'write'): PinnedFile {
     const handle = this.#touch(path, use)
     handle.pins++
     const release = (): void => {

@@ -29,13 +29,13 @@ export class RangeSet {
 
   add({ from, end }: Range): void {
     if (from >= end) return
-    const [first, met] = this.#find(from - 1, end + 1)
+    const [first, met] = this.#findOverlapping(from - 1, end + 1)
     const joined = { from: Math.min(from, met[0]?.from ?? from), end: Math.max(end, met.at(-1)?.end ?? end) }
     this.#ranges = this.#ranges.toSpliced(first, met.length, joined)
   }
 
   delete({ from, end }: Range): void {
-    const [first, met] = this.#find(from, end)
+    const [first, met] = this.#findOverlapping(from, end)
     if (met.length === 0) return
     const edges = [
       { from: met[0]?.from ?? from, end: from },
@@ -45,7 +45,7 @@ export class RangeSet {
   }
 
   overlaps(from: number, end: number): boolean {
-    return !this.isEmpty && this.#find(from, end)[1].length > 0
+    return !this.isEmpty && this.#findOverlapping(from, end)[1].length > 0
   }
 
   covers(range: Range): boolean {
@@ -54,7 +54,7 @@ export class RangeSet {
 
   /** The parts of a range that are in the set. */
   inside({ from, end }: Range): Range[] {
-    return this.#find(from, end)[1].map((each) => ({
+    return this.#findOverlapping(from, end)[1].map((each) => ({
       from: Math.max(from, each.from),
       end: Math.min(end, each.end),
     }))
@@ -68,7 +68,7 @@ export class RangeSet {
   }
 
   /** @returns the index of the first range that ends after `from`, and the ranges that overlap */
-  #find(from: number, end: number): [number, Range[]] {
+  #findOverlapping(from: number, end: number): [number, Range[]] {
     const ranges = this.#ranges
     const first = firstIndex(0, ranges.length, (index) => (ranges[index] as Range).end > from)
     const after = firstIndex(first, ranges.length, (index) => (ranges[index] as Range).from >= end)

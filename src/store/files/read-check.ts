@@ -10,11 +10,11 @@ export type ChecksumVerdict = 'intact' | 'damaged' | 'unknown'
 /** Checks what is read from the files of a log. */
 export interface ReadCheck {
   /**
-   * Checks bytes that were read at this offset, and reports damage. Replaces them if a second read returns others.
+   * Verifies bytes read at this offset, and reports damage. Corrects `bytes` in place if a second read differs.
    * @throws the disk's error
    */
   verify(bytes: Buffer, offset: number): ChecksumVerdict
-  /** Like `verify`, but it neither examines nor reports damage. False in case of doubt. */
+  /** Quickly checks bytes against their checksums, without rereading or reporting damage. False in case of doubt. */
   isIntact?(bytes: Buffer, offset: number): boolean
   /** Whether `verify` has found a record in this range to be damaged, although it may pass its own check. */
   isDamaged(from: number, end: number): boolean

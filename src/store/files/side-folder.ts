@@ -5,13 +5,13 @@ import { filesIn } from './file-folders.ts'
 import { offsetName, writeAll } from './file-sequence.ts'
 
 /**
- * A folder with at most one small file for each file of the log, named like it. No file stays open. All methods
- * throw the disk's errors.
+ * A folder of sidecar files: at most one small file for each log file, with the same name. No file stays open. All
+ * methods throw the disk's errors.
  */
 export class SideFolder {
   readonly dir: string
   readonly #disk: Disk
-  readonly #unsynced = new Set<number>()
+  readonly #unsyncedFiles = new Set<number>()
   /** Files whose sync has failed. A second sync could succeed without their data, so they are rewritten instead. */
   readonly #failedSyncs = new Set<number>()
   #hasNewNames = false
@@ -21,7 +21,7 @@ export class SideFolder {
     this.dir = dir
   }
 
-  /** Offsets of the log files that have a file here. */
+  /** Start offsets of the log files that have a sidecar file in this folder. */
   list(): number[] {
     return filesIn(this.#disk, this.dir).map(Number)
   }
@@ -52,7 +52,7 @@ export class SideFolder {
     const file = this.#disk.openSync(this.#pathOf(start), 'create')
     try {
       writeAll(file, content, position)
-      this.#unsynced.add(start)
+      this.#unsyncedFiles.add(start)
     } finally {
       file.closeSync()
     }
@@ -73,7 +73,7 @@ export class SideFolder {
   /** Adds the side files from this log offset on to the next `sync`. */
   markUnsyncedFrom(first: number): void {
     for (const start of this.list().filter((each) => each >= first)) {
-      this.#unsynced.add(start)
+      this.#unsyncedFiles.add(start)
       this.#hasNewNames = true
     }
   }
@@ -85,8 +85,8 @@ export class SideFolder {
       if (bytes > 0) replaceWithoutBackupSync(this.#disk, this.#pathOf(start), this.read(start, 0, bytes))
       this.#failedSyncs.delete(start)
     }
-    for (const start of [...this.#unsynced]) {
-      if (!this.#unsynced.delete(start)) continue
+    for (const start of [...this.#unsyncedFiles]) {
+      if (!this.#unsyncedFiles.delete(start)) continue
       let file: File | undefined
       try {
         file = this.#disk.openSync(this.#pathOf(start), 'write')
@@ -112,7 +112,7 @@ export class SideFolder {
   deleteBefore(offset: number): void {
     const starts = this.list().filter((each) => each < offset)
     for (const start of starts) {
-      this.#unsynced.delete(start)
+      this.#unsyncedFiles.delete(start)
       try {
         this.#disk.unlinkSync(this.#pathOf(start))
       } catch (error) {

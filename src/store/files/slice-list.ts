@@ -11,7 +11,7 @@ export class SliceList {
   readonly ends: number[] = []
   count = 0
   bytes = 0
-  #joined: Buffer | undefined
+  #joinBuffer: Buffer | undefined
 
   clear(): void {
     // Drop the buffer references, so that the last pull does not keep a chunk of the log's tail in memory.
@@ -62,8 +62,8 @@ export class SliceList {
   }
 
   #copyOfLast(bytes: number): Buffer {
-    this.#joined ??= Buffer.allocUnsafeSlow(JOINED_BYTES_MAX)
-    const copy = bytes <= JOINED_BYTES_MAX ? this.#joined.subarray(0, bytes) : Buffer.allocUnsafe(bytes)
+    this.#joinBuffer ??= Buffer.allocUnsafeSlow(JOINED_BYTES_MAX)
+    const copy = bytes <= JOINED_BYTES_MAX ? this.#joinBuffer.subarray(0, bytes) : Buffer.allocUnsafe(bytes)
     let to = bytes
     for (let i = this.count - 1; to > 0; i--) {
       const end = this.ends[i] as number

@@ -1,9 +1,9 @@
 import type { Clock, Disk } from '../../base/host.ts'
 
 /** A read that takes longer may have come from the device instead of the kernel's page cache. */
-const SLOW_MS = 2
+const SLOW_READ_MS = 2
 
-/** Pause of synchronous reads after a slow one, so that at most one per pause is slow. */
+/** How long synchronous reads are suspended after a slow one, so that they rarely block the event loop. */
 const PAUSE_MS = 1000
 
 /**
@@ -20,7 +20,7 @@ export class SyncReadPolicy {
   /** Whether a synchronous read is under way. */
   isReading = false
   #pausedUntilMs = 0
-  /** The disk's count of device reads after the last slow read. */
+  /** The count of physical disk reads, as it was after the last slow read. */
   #deviceReads: number | undefined = 0
 
   /** @param distanceMax distance in bytes from the end of the log within which data is assumed to be in memory */
@@ -49,11 +49,11 @@ export class SyncReadPolicy {
       this.isReading = false
     }
     const endMs = this.#clock.monoMs()
-    if (endMs - beganMs > SLOW_MS && this.#mayHaveReadDevice()) this.#pausedUntilMs = endMs + PAUSE_MS
+    if (endMs - beganMs > SLOW_READ_MS && this.#mayHaveReadDevice()) this.#pausedUntilMs = endMs + PAUSE_MS
     return bytes
   }
 
-  /** Whether this thread has read from the device since the previous slow read. */
+  /** Whether this thread may have read from the physical disk, not the page cache, since the previous slow read. */
   #mayHaveReadDevice(): boolean {
     const reads = this.#disk.deviceReads()
     const isSame = reads !== undefined && reads === this.#deviceReads

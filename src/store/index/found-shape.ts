@@ -7,11 +7,11 @@ import { ENTRY_BYTES } from './index-search.ts'
 const NEXT_ENTRY_AT = 36
 
 /**
- * Finds out with which numbers of slots and entries existing index files were created, if they
- * differ from the settings. The files do not contain these numbers. A full file has as many entries
- * as fit; for other files, either the slots or the entries must be as configured.
+ * Finds out with which numbers of slots and entries existing index files were created, if they differ from the
+ * settings. The files do not contain these numbers. A full file has as many entries as fit; for other files, either the
+ * slots or the entries must be as configured.
  * @param paths paths of all files, oldest first: all but the last are full
- * @param narrow the `narrowShape` of the settings
+ * @param narrow the configured shape with fewer slots (`narrowShape`)
  * @returns undefined if no shape fits
  */
 export function detectIndexShape(

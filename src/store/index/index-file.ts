@@ -21,12 +21,12 @@ const PAGE_SLOTS = 1024
 const PAGE_BYTES = PAGE_SLOTS * SLOT_BYTES
 const TAIL_ENTRIES = 4096
 
-/** An index file with the `narrowShape` has one hash slot per this many log file bytes, but enough for short chains. */
+/** A reduced (`narrowShape`) index file has one hash slot per this many bytes of a log file, down to a minimum. */
 const LOG_BYTES_PER_SLOT = 32
 const NARROW_SLOTS_MIN = 65_536
 
 /**
- * Index shape with fewer hash slots, for a store that sorts its log. A few thousand keys dirty all slot pages, so these
+ * Index shape with fewer hash slots, for a store that uses segments: a few thousand keys dirty all slot pages, so these
  * must be smaller than a log file. The slot count is odd, so that the file size identifies this shape.
  */
 export function narrowShape({ entryCount, slotCount }: IndexShape, logFileBytes: number): IndexShape {
@@ -37,9 +37,9 @@ export function narrowShape({ entryCount, slotCount }: IndexShape, logFileBytes:
 const NO_VIEW = viewOf(Buffer.alloc(0))
 
 /** Maximum number of adjacent pages in one write. */
-const RUN_PAGES_MAX = 16
+const PAGES_PER_WRITE_MAX = 16
 
-/** Pages that `sumOfSlots` reads at once. */
+/** Number of hash slot pages that are read at once to sum up all slots for a consistency check. */
 const SUM_PAGES = 128
 
 /**
@@ -79,10 +79,10 @@ export class IndexFile {
   readonly #isPageDirty: Uint8Array
   /** Pages that the current flush still has to write, as they were when it began. */
   #pagesBeingFlushed: Map<number, Buffer> | undefined
-  /** Whether the file is new, so that pages without entries need not be read. */
+  /** Whether this process has created the file, so that its unused slot pages are zeros and need not be read. */
   #isNew = false
   /** Entries that are not in the file yet. Allocated with the first one. */
-  #tail: Buffer | undefined
+  #unwrittenEntries: Buffer | undefined
   #tailView = NO_VIEW
   /** Entries below this number are in the file. */
   #writtenEntry = 1
@@ -91,7 +91,7 @@ export class IndexFile {
   /** Number of flushes, by which a flush detects that a later one has overtaken it. */
   #flushCount = 0
   #isClosed = false
-  #isEnded = false
+  #isMarkedFull = false
 
   private constructor(path: string, file: File, shape: IndexShape) {
     this.path = path
@@ -104,7 +104,7 @@ export class IndexFile {
     return HEADER_BYTES + shape.slotCount * SLOT_BYTES + shape.entryCount * ENTRY_BYTES
   }
 
-  /** Creates an empty file. Its range begins at the end of the previous file's range. */
+  /** Creates an empty index file. Its times and log offsets begin where those of the previous file end. */
   static create(disk: Disk, path: string, shape: IndexShape, before: IndexFile | undefined): IndexFile {
     const file = disk.openSync(path, 'create')
     file.truncateSync(IndexFile.bytesOf(shape))
@@ -115,7 +115,7 @@ export class IndexFile {
     return index
   }
 
-  /** @throws MqError storeUnreadable when the size of the file matches neither shape */
+  /** Opens an index file. @throws MqError storeUnreadable if its size fits neither `shape` nor `narrow` */
   static open(disk: Disk, path: string, shape: IndexShape, narrow = shape): IndexFile {
     const file = disk.openSync(path, 'write')
     const bytes = file.sizeSync()
@@ -142,7 +142,7 @@ export class IndexFile {
   }
 
   get isFull(): boolean {
-    return this.#isEnded || this.nextEntry >= this.#shape.entryCount
+    return this.#isMarkedFull || this.nextEntry >= this.#shape.entryCount
   }
 
   /**
@@ -150,8 +150,8 @@ export class IndexFile {
    */
   markFullIfAbove(bytes: number, slotCountMax: number): void {
     const bytesMax = Math.max(bytes, this.#shape.slotCount * SLOT_BYTES)
-    this.#isEnded ||= this.nextEntry * ENTRY_BYTES > bytesMax || this.#shape.slotCount > slotCountMax
-    if (this.#isEnded && !this.isDirty) this.release()
+    this.#isMarkedFull ||= this.nextEntry * ENTRY_BYTES > bytesMax || this.#shape.slotCount > slotCountMax
+    if (this.#isMarkedFull && !this.isDirty) this.release()
   }
 
   /** Loads the slot of a key, so that a later `put` is fast. */
@@ -166,9 +166,9 @@ export class IndexFile {
     const before = this.#setSlot(slot, number)
     const seconds = this.beginMs <= 0 ? 0 : Math.floor((storedMs - this.beginMs) / 1000)
     if (number - this.#writtenEntry === TAIL_ENTRIES) this.#writeTail()
-    if (!this.#tail) {
-      this.#tail = Buffer.allocUnsafeSlow(TAIL_ENTRIES * ENTRY_BYTES)
-      this.#tailView = viewOf(this.#tail)
+    if (!this.#unwrittenEntries) {
+      this.#unwrittenEntries = Buffer.allocUnsafeSlow(TAIL_ENTRIES * ENTRY_BYTES)
+      this.#tailView = viewOf(this.#unwrittenEntries)
     }
     const view = this.#tailView
     const at = (number - this.#writtenEntry) * ENTRY_BYTES
@@ -195,7 +195,7 @@ export class IndexFile {
   async flush(slices: WorkSlices): Promise<void> {
     const flush = ++this.#flushCount
     const header = this.#header()
-    const unsaved = this.#takeDirty()
+    const unsaved = this.#takeDirtyPages()
     this.#pagesBeingFlushed = unsaved
     this.#writeTail()
     await this.#sync()
@@ -218,7 +218,7 @@ export class IndexFile {
     this.#pagesBeingFlushed = undefined
     this.#writeTail()
     this.#syncSync()
-    runToEnd(this.#savePages(this.#takeDirty()))
+    runToEnd(this.#savePages(this.#takeDirtyPages()))
     if (this.nextEntry > 1) writeAll(this.#file, this.#header(), 0)
     this.#syncSync()
     this.#flushedEntry = this.nextEntry
@@ -228,7 +228,7 @@ export class IndexFile {
   release(): void {
     this.#pages = []
     this.#isNew = false
-    this.#tail = undefined
+    this.#unwrittenEntries = undefined
     this.#tailView = NO_VIEW
   }
 
@@ -276,7 +276,7 @@ export class IndexFile {
     return rest === 0 ? last : Buffer.concat([await this.entries(first, rest), last])
   }
 
-  /** Adds up all slots as they are at the first step, modulo 2^32. Yields after each read. */
+  /** Sums all hash slots modulo 2^32, as they were at the start, for a consistency check. Yields after each read. */
   async *sumOfSlots(): AsyncGenerator<{ bytes: number }, number> {
     const summing = { page: 0, sum: 0 }
     const slotsBytes = this.#shape.slotCount * SLOT_BYTES
@@ -393,7 +393,7 @@ export class IndexFile {
     return before
   }
 
-  /** Number of the newest entry in a slot. Only files that take new entries keep their slots in memory. */
+  /** Number of the newest entry in a hash slot. For a full file, the slot is read from disk. */
   async #newestOf(slot: number): Promise<number> {
     const known = this.#pages[Math.floor(slot / PAGE_SLOTS)]
     if (known) return int32At(known, (slot % PAGE_SLOTS) * SLOT_BYTES)
@@ -403,7 +403,7 @@ export class IndexFile {
   }
 
   /** Returns the pages to write, in order, and marks them as clean. */
-  #takeDirty(): Map<number, Buffer> {
+  #takeDirtyPages(): Map<number, Buffer> {
     const pages = [...this.#dirtyPages].sort((a, b) => a - b)
     this.#dirtyPages.clear()
     this.#isPageDirty.fill(0)
@@ -412,10 +412,10 @@ export class IndexFile {
 
   /** Writes the pages and removes them from the map. Each step is one write. */
   *#savePages(unsaved: Map<number, Buffer>): Steps {
-    const run = Buffer.allocUnsafe(Math.min(unsaved.size, RUN_PAGES_MAX) * PAGE_BYTES)
+    const run = Buffer.allocUnsafe(Math.min(unsaved.size, PAGES_PER_WRITE_MAX) * PAGE_BYTES)
     for (const first of unsaved.keys()) {
       let bytes = 0
-      for (let page = first; page < first + RUN_PAGES_MAX; page++) {
+      for (let page = first; page < first + PAGES_PER_WRITE_MAX; page++) {
         const slots = unsaved.get(page)
         if (!slots) break
         bytes += slots.copy(run, bytes)
@@ -432,8 +432,8 @@ export class IndexFile {
 
   #writeTail(): void {
     const count = this.nextEntry - this.#writtenEntry
-    if (count === 0 || !this.#tail) return
-    const entries = this.#tail.subarray(0, count * ENTRY_BYTES)
+    if (count === 0 || !this.#unwrittenEntries) return
+    const entries = this.#unwrittenEntries.subarray(0, count * ENTRY_BYTES)
     writeAll(this.#file, entries, this.#entryAt(this.#writtenEntry))
     const run = { entries, first: this.#writtenEntry - 1, offsetAt: LOG_OFFSET_AT }
     this.checksums?.extend(this.#runningChecksum, run, this.#shape.entryCount - 1)
@@ -442,9 +442,9 @@ export class IndexFile {
 
   /** Returns the entry with this number and at most `countMax - 1` entries before it. */
   async #entriesUpTo(number: number, countMax: number): Promise<Buffer> {
-    if (number >= this.#writtenEntry && this.#tail) {
+    if (number >= this.#writtenEntry && this.#unwrittenEntries) {
       const end = (number + 1 - this.#writtenEntry) * ENTRY_BYTES
-      return Buffer.from(this.#tail.subarray(Math.max(end - countMax * ENTRY_BYTES, 0), end))
+      return Buffer.from(this.#unwrittenEntries.subarray(Math.max(end - countMax * ENTRY_BYTES, 0), end))
     }
     const count = Math.min(countMax, number)
     const entries = Buffer.alloc(count * ENTRY_BYTES)
@@ -452,7 +452,7 @@ export class IndexFile {
     return entries
   }
 
-  /** Follows the chain of a dropped entry to the newest one that is kept. */
+  /** Follows a hash chain from an entry that `rewind` drops back to the newest entry that stays. */
   #newestKeptEntry(from: number): number {
     const entry = Buffer.alloc(ENTRY_BYTES)
     let number = from

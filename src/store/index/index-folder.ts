@@ -16,7 +16,7 @@ export interface IndexFolderParts {
 
 /** Gives the files of the key index their names and shapes. All methods can throw the disk's error. */
 export class IndexFolder {
-  /** Whether new index files get the `narrowShape`, which has fewer hash slots. */
+  /** Whether new index files get fewer hash slots than configured (`narrowShape`). */
   isNarrow = false
   /** Whether files were created since the last `sync`, by this process or by one that was killed. */
   hasNewNames = false
@@ -33,7 +33,7 @@ export class IndexFolder {
     return narrowShape(this.#shape, this.#parts.logFileBytes ?? 0)
   }
 
-  /** Path of the temporary packed copy that `replace` puts in place of the oldest index file. */
+  /** Path of the temporary compacted copy that will replace the oldest index file. */
   get copyPath(): string {
     return temporaryPathOf(this.#pathOf('packed'))
   }
@@ -53,12 +53,12 @@ export class IndexFolder {
     if (name > this.#retiredName) this.#retiredName = name
   }
 
-  /** Whether a name later than this file's was passed to `retire`. */
+  /** Whether an index file with a later name has existed and was deleted, so that this one is not the newest ever. */
   isOutdated(file: IndexFile): boolean {
     return this.nameOf(file) < this.#retiredName
   }
 
-  /** Creates new files with the shape of the existing ones: RocketMQ does not open a store with two shapes. */
+  /** Makes new index files use the slot and entry counts of the existing ones, because RocketMQ rejects a mix. */
   adoptShape(): void {
     const paths = this.names().map((name) => this.#pathOf(name))
     const found = detectIndexShape(this.#parts.disk, paths, this.#shape, this.narrowShape)

@@ -5,7 +5,7 @@ import { HeaderChoice, isPlainKey } from '../../protocol/batch/header-choice.ts'
 import { KafkaRecordCursor } from '../../protocol/batch/kafka-record-cursor.ts'
 import {
   batchCompressionOf,
-  INDEXED,
+  HAS_KEYS_PROPERTY_NAME,
   INFLATED_BYTES_MAX,
   recordBatchOf,
   rocketmqBatchOf,
@@ -24,7 +24,7 @@ const headers = new HeaderChoice()
 const inflater = new Inflater()
 const batchEntryProperties = new PropertyScan()
 
-/** For the low bits of a hash, the index in `hashes` where such a hash was last added. A shared hint for dedup. */
+/** Cache for skipping duplicate keys: maps the low bits of a hash to the index at which it was last added. */
 const lastIndexByHashBits = new Int32Array(1024)
 
 /** Hash of the prefix of every index key of a topic: `topic#`. */
@@ -37,7 +37,7 @@ export function topicTagHash(topicHash: number): number {
   return (Math.imul(topicHash, 31 * 31) + LETTER_T * 31 + NUMBER_SIGN) | 0
 }
 
-/** Returns the hash stored in an index file. It is never negative, like that of IndexFile.indexKeyHashMethod. */
+/** Converts a Java hash code to the non-negative hash in an index file, like RocketMQ's `indexKeyHashMethod`. */
 export function indexHash(javaHash: number): number {
   const positive = Math.abs(javaHash)
   return positive > 0x7fffffff ? 0 : positive
@@ -72,10 +72,10 @@ export class IndexKeys {
     try {
       const entries = rocketmqBatchOf(record)
       if (entries) this.#addEntries(topicHash, entries)
-      const batch = properties.find(INDEXED) < 0 ? undefined : recordBatchOf(record)
+      const batch = properties.find(HAS_KEYS_PROPERTY_NAME) < 0 ? undefined : recordBatchOf(record)
       if (batch) this.#addRecords(topicHash, batch)
     } catch (error) {
-      // A machine without the batch's codec must still recover and replicate its log. Readers report the error.
+      // Ignore a batch that cannot be unpacked: recovery and replication must work without its codec too.
       if (!(error instanceof MqError)) throw error
     }
   }
@@ -109,7 +109,7 @@ export class IndexKeys {
     if (tag >= 0) this.#add(topicTagHash(topicHash), tagged.buffer, tagged.valueAt(tag), tagged.valueEnd(tag))
   }
 
-  /** Adds the keys of a record of a Kafka batch. All keys of a batch point to the batch. */
+  /** Adds the index keys of one record in a Kafka batch. Their index entries point to the whole batch. */
   addRecord(topicHash: number, record: KafkaRecordCursor): void {
     const { buffer, keyAt, keyBytes } = record
     if (isPlainKey(buffer, keyAt, keyAt + keyBytes))
@@ -132,7 +132,7 @@ export class IndexKeys {
     const place = lastIndexByHashBits[slot] as number
     if (place < this.count && this.hashes[place] === hash) return
     lastIndexByHashBits[slot] = this.count
-    this.#push(hash)
+    this.#appendHash(hash)
   }
 
   #addWords(topicHash: number, others: PropertyScan, keys: number): void {
@@ -147,10 +147,10 @@ export class IndexKeys {
   }
 
   #add(topicHash: number, buffer: Buffer, at: number, end: number): void {
-    this.#push(hashOf(topicHash, buffer, at, end))
+    this.#appendHash(hashOf(topicHash, buffer, at, end))
   }
 
-  #push(hash: number): void {
+  #appendHash(hash: number): void {
     if (this.count === this.hashes.length) {
       const grown = new Int32Array(this.count * 2)
       grown.set(this.hashes)

@@ -32,7 +32,7 @@ export async function packIndexFile(
   const bytes = nextEntry * ENTRY_BYTES + slotCount * SLOT_BYTES
   if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return 'skipped'
   const lastDead = await lastEntryBefore(file, minOffset)
-  // Keep the last dead entry, because the scrubber checks whether it is really a damaged live one.
+  // Keep the last expired entry, so that the scrubber can check that it is not a live one that is damaged.
   const firstKept = Math.max(lastDead, 2)
   const keptBytes = (nextEntry - firstKept) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
   if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return 'skipped'
@@ -54,7 +54,7 @@ export async function packIndexFile(
   }
 }
 
-/** Whether the entries before `end` are in log order. A damaged entry could pass for dead and be dropped unnoticed. */
+/** Whether the entries before `end` are in log order. If not, a damaged live entry could be dropped as expired. */
 async function isInOrder(file: IndexFile, end: number): Promise<boolean> {
   let last = file.beginOffset
   for (let from = 1; from < end; from += READ_ENTRIES) {

@@ -55,9 +55,9 @@ export class IndexSearch {
   readonly #file: IndexEntries
   readonly #keyHash: number
   readonly #period: IndexPeriod
-  /** The entries from the last read along the hash chain. `#first` is the number of the first one. */
+  /** The index entries that were read last while following the hash chain. `#firstLoaded` is the first one's number. */
   #loadedEntries: Buffer = Buffer.alloc(0)
-  #first = Number.POSITIVE_INFINITY
+  #firstLoaded = Number.POSITIVE_INFINITY
   #readCount = 0
 
   constructor(file: IndexEntries, keyHash: number, period: IndexPeriod) {
@@ -75,8 +75,8 @@ export class IndexSearch {
     if (newest <= 0 || newest >= this.#file.nextEntry) return hits
     let number = this.#period.endMs < this.#file.endMs ? await this.#skipLater(newest) : newest
     while (number > 0 && hits.length < countMax) {
-      if (number < this.#first) await this.#load(number)
-      const at = (number - this.#first) * ENTRY_BYTES
+      if (number < this.#firstLoaded) await this.#load(number)
+      const at = (number - this.#firstLoaded) * ENTRY_BYTES
       const storedMs = this.#storedMs(number, this.#loadedEntries, at)
       if (this.#isEarlier(storedMs)) break
       if (int32At(this.#loadedEntries, at) === this.#keyHash && storedMs <= this.#period.endMs)
@@ -87,16 +87,16 @@ export class IndexSearch {
   }
 
   /**
-   * Returns the newest entry of the slot that is not later than the period; 0 if there is none. The
-   * chain leads there soon if the key is rare after the period. A scan back from the end of the period
-   * does if the key is frequent in it, or if the period is short. So both take turns.
+   * Returns the hash slot's newest entry that is not after the searched period; 0 if there is none. Alternates between
+   * following the hash chain (fast if the key is rare after the period) and scanning back from the period's end (fast
+   * if the key is frequent in it, or the period is short).
    */
   async #skipLater(newest: number): Promise<number> {
     const last = (await firstIndexAsync(1, newest + 1, (number) => this.#isLater(number))) - 1
     let [number, scanAt] = [newest, last]
     while (number > last && scanAt > 0) {
       await this.#load(number)
-      while (number > last && number >= this.#first) number = this.#previousInChain(number)
+      while (number > last && number >= this.#firstLoaded) number = this.#previousInChain(number)
       if (number <= last || this.#readCount < SINGLE_READS_MAX) continue
       const run = await this.#file.upTo(scanAt, BULK_READ_ENTRIES)
       const found = this.#newestIn(run, scanAt)
@@ -106,7 +106,7 @@ export class IndexSearch {
     return number > last ? 0 : number
   }
 
-  /** Returns the slot's newest entry among those read; 0 if the period begins after them; else undefined. */
+  /** Newest entry of the searched hash slot in `run`; 0 if the search has left the period; undefined to go on. */
   #newestIn(run: Buffer, last: number): number | undefined {
     for (let at = run.length - ENTRY_BYTES, number = last; at >= 0; at -= ENTRY_BYTES, number--) {
       if (this.#isEarlier(this.#storedMs(number, run, at))) return 0
@@ -135,7 +135,7 @@ export class IndexSearch {
 
   /** Number of the previous entry in the hash chain of a loaded entry; 0 if the link is damaged. */
   #previousInChain(number: number): number {
-    const before = int32At(this.#loadedEntries, (number - this.#first) * ENTRY_BYTES + 16)
+    const before = int32At(this.#loadedEntries, (number - this.#firstLoaded) * ENTRY_BYTES + 16)
     return before < number ? before : 0
   }
 
@@ -144,6 +144,6 @@ export class IndexSearch {
       number,
       this.#readCount++ < SINGLE_READS_MAX ? 1 : BULK_READ_ENTRIES,
     )
-    this.#first = number + 1 - this.#loadedEntries.length / ENTRY_BYTES
+    this.#firstLoaded = number + 1 - this.#loadedEntries.length / ENTRY_BYTES
   }
 }

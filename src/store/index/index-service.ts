@@ -13,11 +13,11 @@ import { ENTRY_BYTES, type IndexHit, type IndexPeriod } from './index-search.ts'
  * Maximum number of full files that wait for a flush. Beyond it, the oldest is written
  * synchronously, which limits the memory in use.
  */
-const UNFLUSHED_FULL_MAX = 4
+const UNFLUSHED_FULL_FILES_MAX = 4
 
 const WRITES_PER_SLICE = 64
 
-/** Interval at which a rebuild or `pack` polls whether a running flush has ended. */
+/** Interval at which a rebuild or compaction of the index polls whether a running flush has ended. */
 const FLUSH_POLL_MS = 50
 
 /** State up to which the index is durable. Saved with the store's positions. */
@@ -25,7 +25,7 @@ export interface IndexPosition {
   /** Name of the newest file; '' when there is none. */
   readonly file: string
   readonly nextEntry: number
-  /** Offset of the last message with a key. */
+  /** Log offset of the last indexed message. */
   readonly endOffset: number
   readonly endMs: number
   /** Log offset below which all messages are indexed, including those without a key. */
@@ -111,7 +111,7 @@ export class IndexService {
    * @throws the disk's error
    */
   async rebuildFrom(file: IndexFile, damage: string): Promise<void> {
-    while (this.#isFlushing && !file.isClosed) await this.#pause()
+    while (this.#isFlushing && !file.isClosed) await this.#sleepPollInterval()
     if (!file.isClosed) this.flushSync(this.#position.logEnd)
     if (file.isClosed || this.failure !== undefined) return
     for (const later of this.#files.splice(this.#files.indexOf(file))) later.close()
@@ -144,7 +144,7 @@ export class IndexService {
     const { file, nextEntry, logEnd } = this.#position
     if (!this.#files.some((each) => each.nextEntry > 1)) return logEnd
     const isUnchanged = file === this.#newestName && nextEntry === this.#files.at(-1)?.nextEntry
-    // If later files are gone, the last message may have lost some of its keys with them. So it is indexed again.
+    // If later index files are gone, index the last message again, because some of its keys may have been in them.
     return Math.max(isUnchanged ? this.endOffset : this.endOffset + 1, logEnd)
   }
 
@@ -159,7 +159,7 @@ export class IndexService {
     }
   }
 
-  /** Loads what `put` needs for these keys, because it may get thousands of keys in one turn. */
+  /** Preloads the hash slots of these keys, because adding thousands of keys in one turn must not wait for reads. */
   prepare({ count, hashes }: IndexKeys): void {
     const newest = this.#files.at(-1)
     if (this.failure !== undefined || !newest || newest.isFull) return
@@ -172,7 +172,7 @@ export class IndexService {
   }
 
   /**
-   * Like `put`, for catching up with the log.
+   * Adds the keys of a message while the index catches up with the log after a failure.
    * @throws the disk's error
    */
   putAgain(hashes: Int32Array, at: number, count: number, physicalOffset: number, storedMs: number): void {
@@ -180,7 +180,7 @@ export class IndexService {
       this.#writableFile().put(hashes[at + i] as number, physicalOffset, storedMs)
   }
 
-  /** Offset of the last message with a key. */
+  /** Log offset of the last indexed message. */
   get endOffset(): number {
     return this.#files.at(-1)?.endOffset ?? 0
   }
@@ -254,8 +254,8 @@ export class IndexService {
   }
 
   /**
-   * Marks the newest file as full if it lacks the `narrowShape`, or its entries exceed both `bytes` and the size of its
-   * slots. It can then be deleted soon. Only after the log was sorted: RocketMQ cannot read later files.
+   * Marks the newest file as full, so that it can be deleted soon, if it has too many hash slots or its entries exceed
+   * both `bytes` and the slots' size. Only for a store with segments: RocketMQ cannot read the files after it.
    */
   endFileAbove(bytes: number): void {
     this.#folder.isNarrow = true
@@ -263,9 +263,8 @@ export class IndexService {
   }
 
   /**
-   * Like `deleteBefore`, for a store that has sorted its log. Also deletes the newest file, or calls `endFileAbove` if
-   * it is partly dead or spans more than a log file.
-   * A start whose position names the deleted file indexes the log again.
+   * Deletes expired index files in a store with segments, even the newest. A newest file that is partly expired, or
+   * spans more than a log file, is marked as full instead. If a start finds its file deleted, it indexes the log again.
    */
   async trim(minOffset: number, bytes: number): Promise<void> {
     this.#folder.isNarrow = true
@@ -287,7 +286,8 @@ export class IndexService {
   }
 
   /**
-   * Replaces the oldest file by a copy with fewer slots and no dead entries, if that frees enough. Call `trim` first.
+   * Replaces the oldest file by a copy with fewer slots and no expired entries, if that frees enough. Call `trim`
+   * first.
    * @throws the disk's error
    */
   async pack(minOffset: number, freedBytesMin: number): Promise<void> {
@@ -301,7 +301,7 @@ export class IndexService {
       const outcome = await packIndexFile(file, packing)
       if (outcome === 'damaged') await this.rebuildFrom(file, 'its entries are out of order')
       if (outcome !== 'copied') return
-      while (this.#isFlushing && !file.isClosed) await this.#pause()
+      while (this.#isFlushing && !file.isClosed) await this.#sleepPollInterval()
       if (!file.isClosed && this.failure === undefined) this.#replaceOldest(file)
     } finally {
       this.#folder.deleteCopy()
@@ -323,7 +323,7 @@ export class IndexService {
     }
   }
 
-  #pause(): Promise<void> {
+  #sleepPollInterval(): Promise<void> {
     return new Promise((resolve) => this.#clock.after(FLUSH_POLL_MS, resolve))
   }
 
@@ -392,14 +392,14 @@ export class IndexService {
     this.#endIfOutdated()
   }
 
-  /** Moves the position back to the end of the files that are left. */
+  /** Moves the index's checkpoint position back to the end of the index files that still exist. */
   #resetPosition(): void {
     this.#folder.retire(this.#position.file)
     this.#position = this.#positionAt(0)
     this.#endIfOutdated()
   }
 
-  /** Marks the newest file as full if a saved position may name a later one, which could not undo a partial flush. */
+  /** Marks the newest file as full if a checkpoint may name a later file: recovery could not roll this one back. */
   #endIfOutdated(): void {
     const newest = this.#files.at(-1)
     if (newest && this.#folder.isOutdated(newest)) newest.markFullIfAbove(0, 0)
@@ -428,7 +428,7 @@ export class IndexService {
   #limitUnflushedFiles(): void {
     const unflushed = this.#files.filter(({ isDirty }) => isDirty)
     const [oldest] = unflushed
-    if (!oldest || unflushed.length <= UNFLUSHED_FULL_MAX) return
+    if (!oldest || unflushed.length <= UNFLUSHED_FULL_FILES_MAX) return
     oldest.flushSync()
     oldest.release()
   }

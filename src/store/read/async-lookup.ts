@@ -61,7 +61,7 @@ export class AsyncLookup {
     if (!block) return undefined
     const [first] = recordsIn(block.records)
     if (!first) return this.positionFrom(queue, sealedEnd)
-    // Skip the deleted first messages of a batch, because a segment cannot find a record by their log offsets.
+    // Skip the deleted messages at the start of a batch, because segments cannot look up their log offsets.
     const skipped = this.hasLeftLog(first.physicalOffset) ? block.from - first.queueOffset : 0
     return first.physicalOffset + Math.max(skipped, 0)
   }
@@ -71,7 +71,7 @@ export class AsyncLookup {
     const { found } = await queue.entries.search(queueOffset, (at) =>
       this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0)),
     )
-    // A filler may have replaced the entry during the search, so look it up again.
+    // Look the entry up again if the search found none or a filler, because the file may have changed meanwhile.
     return found && found.bytes !== FILLER_SIZE ? found : queue.logEntry(queueOffset)
   }
 
@@ -95,12 +95,12 @@ export class AsyncLookup {
     return entry && this.storedMs(entry.physicalOffset, entry.bytes)
   }
 
-  /** Like `storedMsAt`, for reports. Estimates the time of a record that is only in the bucket. */
+  /** Store time of a queue's message, for reports. Only estimated if the record is only in the bucket. */
   async estimatedStoredMsAt(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
     return this.#parts.sealed.remoteMs(queue, queueOffset) ?? this.storedMsAt(queue, queueOffset)
   }
 
-  /** Like `MessageStore.recordAt`, but the result stays valid. */
+  /** Returns the message at a log offset, in a buffer that later reads do not overwrite. */
   recordAt(physicalOffset: number): Promise<Buffer | undefined> {
     return this.#parts.messages().loadAt(physicalOffset, (at) => this.storedAt(at))
   }
@@ -122,7 +122,7 @@ export class AsyncLookup {
     } catch (error) {
       if (physicalOffset >= log.minOffset) throw error
     }
-    // Ignore a pending repair here. As with the log, the caller waits for it when it needs the record.
+    // Treat a record that awaits repair as absent here. The caller waits for the repair once it needs the record.
     return this.#parts.sealed.reads.recordAt(physicalOffset, true).catch(unlessWaiting)
   }
 
@@ -141,7 +141,7 @@ export class AsyncLookup {
     return this.#parts.messages().matching(stored, isWanted)
   }
 
-  /** Like `RecordLookup.recordAt`, but the result stays valid. */
+  /** Returns the stored record or batch at a log offset, in a buffer that later reads do not overwrite. */
   async storedAt(physicalOffset: number): Promise<Buffer | undefined> {
     const { lookup } = this.#parts
     const sorted = await this.#recordInSegmentsAt(physicalOffset)
@@ -219,7 +219,7 @@ export class AsyncLookup {
     try {
       return quick.allows(log.end - logOffset) ? quick.run(() => files.readSync(target, offset)) : undefined
     } catch {
-      // The asynchronous read hits the same error and reports it.
+      // Ignore the error: the asynchronous read that follows hits it again and reports it.
       return undefined
     }
   }

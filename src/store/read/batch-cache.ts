@@ -7,9 +7,9 @@ import { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  QUICK_BYTES_MAX,
   recordBatchOf,
   recordsOf,
+  SYNC_UNPACK_BYTES_MAX,
 } from '../../protocol/batch/stored-batch.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -23,7 +23,7 @@ const BODY_CRC_AT = 8
 
 interface CachedBatch {
   readonly batch: BatchMessages
-  /** Size of the stored record. It tells the batch from a compacted version at the same log offset. */
+  /** Size of the stored record. Distinguishes the batch from its compacted version at the same log offset. */
   readonly bytes: number
   readonly crc: number
 }
@@ -33,14 +33,14 @@ interface CachedBatch {
  * valid batches of this store. Unpacking throws BatchError if a codec is missing.
  */
 export class BatchCache {
-  /** Memory in use. */
+  /** Total size of the cached batches. */
   bytes = 0
   /** Whether the last added batch has evicted another. Readers whose batch was evicted then use `reload`. */
   isFull = false
   /** Time slicer shared by all long work on batches, so that it yields to the event loop. */
   readonly slices: WorkSlices
   /** The unpacked batches by log offset, least recently used first. */
-  readonly #cached = new Map<number, CachedBatch>()
+  readonly #cachedBatches = new Map<number, CachedBatch>()
   /** Resolves when all loads so far have ended. */
   #loadsEnded: Promise<unknown> = Promise.resolve()
 
@@ -50,16 +50,16 @@ export class BatchCache {
 
   /** Returns the batch with this place in the log, if it is in memory. */
   find(position: number, bytes: number): BatchMessages | undefined {
-    const cached = this.#cached.get(position)
+    const cached = this.#cachedBatches.get(position)
     if (cached?.bytes !== bytes) return undefined
-    this.#cached.delete(position)
-    this.#cached.set(position, cached)
+    this.#cachedBatches.delete(position)
+    this.#cachedBatches.set(position, cached)
     return cached.batch
   }
 
-  /** Like `find`, but also compares the body CRC, so it is safe for a record from outside the log. */
+  /** Looks up a record's batch and also compares the body CRC, so that it is safe for records from outside the log. */
   findByRecord({ at, buffer, bytes, physicalOffset }: RecordScan): BatchMessages | undefined {
-    const isSame = this.#cached.get(physicalOffset)?.crc === int32At(buffer, at + BODY_CRC_AT)
+    const isSame = this.#cachedBatches.get(physicalOffset)?.crc === int32At(buffer, at + BODY_CRC_AT)
     return isSame ? this.find(physicalOffset, bytes) : undefined
   }
 
@@ -72,9 +72,9 @@ export class BatchCache {
   unpackQuickly(record: RecordScan): BatchMessages | undefined {
     const batch = recordBatchOf(record)
     try {
-      return this.findByRecord(record) ?? this.#add(record, batch && recordsOf(batch, QUICK_BYTES_MAX))
+      return this.findByRecord(record) ?? this.#add(record, batch && recordsOf(batch, SYNC_UNPACK_BYTES_MAX))
     } catch (error) {
-      // The batch is too large or faulty. `load` handles the first case and reports the second.
+      // Leave a batch that is too large or faulty to the asynchronous `load`, which unpacks it or reports the error.
       if (error instanceof BatchError) return undefined
       throw error
     }
@@ -97,7 +97,7 @@ export class BatchCache {
     return this.#runSerially(async () => {
       const stored = await read()
       if (stored) await this.#load(stored)
-      // Clear the flag, so that this reader's next read does not wait again, even for another batch.
+      // Mark the cache as not full, so that this reader's next read does not wait again, even for another batch.
       this.isFull = false
     })
   }
@@ -125,18 +125,18 @@ export class BatchCache {
     const batch = new BatchMessages(record, inflated)
     this.#delete(physicalOffset)
     this.isFull = false
-    for (const oldest of this.#cached.keys()) {
-      if (this.bytes + batch.bytes <= CACHE_BYTES_MAX && this.#cached.size < CACHE_COUNT_MAX) break
+    for (const oldest of this.#cachedBatches.keys()) {
+      if (this.bytes + batch.bytes <= CACHE_BYTES_MAX && this.#cachedBatches.size < CACHE_COUNT_MAX) break
       this.#delete(oldest)
       this.isFull = true
     }
-    this.#cached.set(physicalOffset, { batch, bytes, crc: int32At(buffer, at + BODY_CRC_AT) })
+    this.#cachedBatches.set(physicalOffset, { batch, bytes, crc: int32At(buffer, at + BODY_CRC_AT) })
     this.bytes += batch.bytes
     return batch
   }
 
   #delete(position: number): void {
-    this.bytes -= this.#cached.get(position)?.batch.bytes ?? 0
-    this.#cached.delete(position)
+    this.bytes -= this.#cachedBatches.get(position)?.batch.bytes ?? 0
+    this.#cachedBatches.delete(position)
   }
 }

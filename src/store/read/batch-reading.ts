@@ -7,7 +7,7 @@ import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { BatchCache } from './batch-cache.ts'
 
-/** One read unpacks and builds about this many bytes, also if its filter rejects them all. */
+/** Maximum bytes that one read unpacks and builds from batches, including messages that its filter rejects. */
 const WORK_BYTES_MAX = 2 * 1024 * 1024
 
 /** Fixed cost of building one message, in bytes counted toward `WORK_BYTES_MAX`. */
@@ -24,7 +24,7 @@ export class BatchReading {
   readonly #scan = new RecordScan()
   #workBytes = 0
   /** Buffer for the messages that this read has built. The next read reuses it. */
-  #memory: Buffer | undefined
+  #messageBuffer: Buffer | undefined
   #memoryEnd = 0
 
   constructor(cache: BatchCache, log: LogReader) {
@@ -38,7 +38,7 @@ export class BatchReading {
     this.#memoryEnd = 0
   }
 
-  /** Whether this read may do more work. Sets `load` if not. */
+  /** Whether this read is still within its work limit. If not, sets `load`, which the reader must await. */
   mayContinue(): boolean {
     if (this.#workBytes >= WORK_BYTES_MAX) this.load ??= () => this.#cache.slices.pause()
     return this.load === undefined
@@ -50,7 +50,7 @@ export class BatchReading {
     return batch && isOfEntry(batch, queue, entry) ? batch : undefined
   }
 
-  /** Whether a read from this offset must wait for a batch that `find` lacks. Sets `load` if so. */
+  /** Whether a read from this offset must wait for a batch that is not cached. If so, sets `load` to await it. */
   mustWait(queue: TopicQueue, entry: QueueEntry, from: number): boolean {
     if (from === entry.queueOffset || !this.#cache.isFull) return false
     const kept = { ...entry }
@@ -65,7 +65,7 @@ export class BatchReading {
       const stored = inTail ? Buffer.from(inTail) : await this.#log.read(physicalOffset, bytes)
       return this.#validBatchAt(stored, 0, queue, entry) && stored
     } catch {
-      // The next read hits the same error and reports it, unless the record has left the log.
+      // Ignore the error: the next read hits it again and reports it, unless the record has left the log.
       return undefined
     }
   }
@@ -108,13 +108,13 @@ export class BatchReading {
       slices.add(own, 0, draft.put(own, 0, position))
       return
     }
-    if (!this.#memory || this.#memoryEnd + bytes > MEMORY_BYTES) {
-      this.#memory = Buffer.allocUnsafeSlow(MEMORY_BYTES)
+    if (!this.#messageBuffer || this.#memoryEnd + bytes > MEMORY_BYTES) {
+      this.#messageBuffer = Buffer.allocUnsafeSlow(MEMORY_BYTES)
       this.#memoryEnd = 0
     }
     const at = this.#memoryEnd
-    this.#memoryEnd = draft.put(this.#memory, at, position)
-    slices.add(this.#memory, at, this.#memoryEnd)
+    this.#memoryEnd = draft.put(this.#messageBuffer, at, position)
+    slices.add(this.#messageBuffer, at, this.#memoryEnd)
   }
 
   #loadOf(stored: Buffer): () => Promise<void> {

@@ -18,7 +18,7 @@ export interface DamagedRecord extends TopicQueue, RecordPlace {
 }
 
 /** Maximum number of damaged records that are remembered. Further ones are neither counted nor logged. */
-const KNOWN_MAX = 100_000
+const REMEMBERED_RECORDS_MAX = 100_000
 
 /** Maximum number of log lines about single records: more of them add nothing when a disk has lost very many. */
 const LOG_LINES_MAX = 1000
@@ -30,11 +30,11 @@ const LOG_LINES_MAX = 1000
 export class DamagedRecords {
   /** Number of messages in the damaged records that readers have met since the start. */
   count = 0
-  /** Why the last `isWhole` returned false. */
+  /** Why the last checked record was found to be damaged. */
   reason = ''
   /** The damaged record that was reported last. */
   newest: DamagedRecord | undefined
-  /** Parts of the log already known to be damaged. Records in them are skipped without a log line. Set by the store. */
+  /** Log ranges already known to be damaged. Records in them are skipped without logging a warning. */
   settled: readonly { readonly from: number; readonly end: number }[] = []
   readonly #log: Logger
   readonly #scan = new RecordScan()
@@ -49,9 +49,9 @@ export class DamagedRecords {
     this.#log = log
   }
 
-  /** Whether a record was reported as damaged. Always true once `KNOWN_MAX` records were reported. */
+  /** Whether a record was reported as damaged. Always true once the limit of remembered records is reached. */
   isKnown({ topic, queueId }: TopicQueue, queueOffset: number): boolean {
-    if (this.#reportedCount === KNOWN_MAX) return true
+    if (this.#reportedCount === REMEMBERED_RECORDS_MAX) return true
     return this.#reportedOffsets.get(`${queueId}/${topic}`)?.overlaps(queueOffset, queueOffset + 1) === true
   }
 
@@ -59,7 +59,13 @@ export class DamagedRecords {
    * Whether `buffer` has the valid record of this queue entry at `at`. Sets `reason` if not.
    * @param isVerified whether the bytes have matched the log's checksums, so that the body CRC can be skipped
    */
-  isWhole(queue: TopicQueue, place: RecordPlace, buffer: Buffer, at: number, isVerified = false): boolean {
+  isValidRecord(
+    queue: TopicQueue,
+    place: RecordPlace,
+    buffer: Buffer,
+    at: number,
+    isVerified = false,
+  ): boolean {
     this.#check.skipsBodies = isVerified
     const { bytes, physicalOffset, queueOffset } = place
     this.#setTopic(queue.topic)
@@ -81,10 +87,10 @@ export class DamagedRecords {
   }
 
   /**
-   * Whether `range` has the whole consecutive records of the queue's entries from `entries.at` on.
+   * Whether `range` has the valid consecutive records of the queue's entries from `entries.at` on.
    * @param entries entries of the queue, the first that of `queueOffset`
    */
-  areRecordsWhole(
+  areRecordsValid(
     queue: TopicQueue,
     queueOffset: number,
     entries: { readonly buffer: Buffer; readonly at: number; readonly count: number },
@@ -108,7 +114,7 @@ export class DamagedRecords {
   }
 
   /** Counts and logs a damaged record that is skipped. */
-  note(record: DamagedRecord): void {
+  reportSkipped(record: DamagedRecord): void {
     const { topic, queueId, queueOffset, physicalOffset } = record
     if (this.isKnown(record, queueOffset)) return
     const known = this.#reportedOffsets.get(`${queueId}/${topic}`) ?? new RangeSet()
@@ -126,7 +132,7 @@ export class DamagedRecords {
       )
   }
 
-  /** Whether the record at `at` covers `count` offsets and matches `isBatch`. A batch of one is still a batch. */
+  /** Whether the record at `at` has `count` messages, and its batch flag equals `isBatch`. */
   #hasCount(buffer: Buffer, at: number, count: number, isBatch: boolean): boolean {
     if (!isBatch && count === 1 && (int32At(buffer, at + SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) === 0)
       return true

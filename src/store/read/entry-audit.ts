@@ -61,7 +61,7 @@ export class EntryAudit {
     return tagsCode
   }
 
-  /** The entry of a record in a segment. Estimated if the record is lost or awaits repair: callers need a position. */
+  /** The entry of a record in a segment. If the record is lost or awaits repair, an estimate is returned instead. */
   #sealedEntry(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
     if (queueOffset < queue.localStart) return undefined
     try {

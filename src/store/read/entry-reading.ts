@@ -15,8 +15,8 @@ import type { MessageFilter, ReadRequest } from './read-request.ts'
 import { isOutOfTime, type ReadSelection } from './read-selection.ts'
 
 /**
- * A read ends after it has skipped lost records in this much of the log. Its caller may repeat it from the same offset
- * after each load, so they must fit into memory together.
+ * A read stops after skipping lost records over this much of the log. The read may be repeated from its start after
+ * each load, so all skipped records must fit into the cache together.
  */
 const LOST_SPAN_BYTES_MAX = 4 * LOG_BLOCK_BYTES
 
@@ -25,7 +25,7 @@ export interface EntryReadingParts {
   readonly log: LogReader
   readonly holes: LogHoles
   readonly damage: LogDamage
-  /** Checks records that come from files, and skips damaged ones. Without it, the caller must do so. */
+  /** Validates records read from files, so that damaged ones are skipped. If undefined, the caller must validate. */
   readonly damaged: DamagedRecords | undefined
   readonly entryRepair: EntryRepair
   readonly entryAudit: EntryAudit
@@ -34,7 +34,7 @@ export interface EntryReadingParts {
 
 /** Adds the log's records for the entries that `QueueReads` has just found to a selection, and checks them. */
 export class EntryReading {
-  /** Whether the entries just found may have wrong tags codes. The filter then gets those of their records. */
+  /** Whether the entries just found may have wrong tags codes, so that the filter must use their records' tags. */
   areTagsUnverified = false
   readonly #selection: ReadSelection
   readonly #slices: SliceList
@@ -50,9 +50,9 @@ export class EntryReading {
   #adjacentBytes = 0
   /** Whether this read has found damage among adjacent records. It then reads records one by one. */
   #readsSingly = false
-  /** Log offset of the last record that has failed its check in this read. All offsets of a lost batch may point there. */
+  /** Log offset of the last damaged record in this read. Remembered because a lost batch has many entries. */
   #failedAt = -1
-  /** Log offset of the first lost record that this read has loaded and skipped, and the distance to the end of the last. */
+  /** Log offset of the first lost record that this read has skipped. `#lostSpanBytes` is the extent of all of them. */
   #lostFrom: number | undefined
   #lostSpanBytes = 0
 
@@ -132,7 +132,7 @@ export class EntryReading {
     const isWhole =
       this.#isFromIntactMemory() ||
       !this.#damaged ||
-      this.#damaged.areRecordsWhole(
+      this.#damaged.areRecordsValid(
         queue,
         queueOffset,
         entries,
@@ -208,7 +208,10 @@ export class EntryReading {
     const isKnown = this.#isFromIntactMemory() && queueOffset >= queue.trustedFrom
     const isWhole =
       isKnown ||
-      this.#isLastWhole(queue, this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes })
+      this.#isLastRecordValid(
+        queue,
+        this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes },
+      )
     const isOther =
       isWhole &&
       this.areTagsUnverified &&
@@ -256,9 +259,7 @@ export class EntryReading {
     return false
   }
 
-  /**
-   * Whether the last range is from memory and the log has no damage. A replica can have copied damage in memory too.
-   */
+  /** Whether the last located record needs no check: it is from the in-memory tail, and the log has no known damage. */
   #isFromIntactMemory(): boolean {
     return this.#log.isFromTail && this.#damage.isNone
   }
@@ -271,7 +272,7 @@ export class EntryReading {
     return !this.#log.isFromTail && !this.#log.isVerified && this.#log.isDamaged(physicalOffset, bytes)
   }
 
-  /** Tags code of the last record added. */
+  /** Tags code of the record that was last added to the read's result. */
   #lastTagsCode(queue: ConsumeQueue, bytes: number, entryAt: number): number {
     const found = int64At(this.#entries.foundBuffer, entryAt + 12)
     const { buffer, at } = this.#slices.lastRange(bytes)
@@ -290,12 +291,12 @@ export class EntryReading {
     return false
   }
 
-  /** Whether the last record added is whole. */
-  #isLastWhole(queue: ConsumeQueue, place: RecordPlace): boolean {
+  /** Whether the record that was last added to the read's result is valid. */
+  #isLastRecordValid(queue: ConsumeQueue, place: RecordPlace): boolean {
     const damaged = this.#damaged
     if (!damaged) return true
     const { buffer, at } = this.#slices.lastRange(place.bytes)
-    return damaged.isWhole(queue, place, buffer, at, this.#isVerified())
+    return damaged.isValidRecord(queue, place, buffer, at, this.#isVerified())
   }
 
   #loadRecords(physicalOffset: number, bytes: number, request: ReadRequest): void {

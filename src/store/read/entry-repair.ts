@@ -14,15 +14,15 @@ import { RangeSet } from '../files/range-set.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 import type { RecordLookup } from './record-lookup.ts'
 
-/** Maximum number of reads of an entry that seems intact, but differs at each read because of a failing disk. */
-const READS_MAX = 10
+/** Limit on repeated reads of an entry that a failing disk returns intact for the repair, but damaged for readers. */
+const INTACT_REREADS_MAX = 10
 
 /** Number of records checked before other work can run, and length of that pause. */
 const RECORDS_PER_SLICE = 500
 const PAUSE_MS = 1
 
 /** How long a reader waits for a repair from another replica before it gets an error, and tries again. */
-const WAIT_MS_MAX = 2000
+const REPAIR_WAIT_MS_MAX = 2000
 
 export interface EntryRepairParts {
   readonly damage: LogDamage
@@ -50,8 +50,8 @@ export class EntryRepair {
   readonly #repairs = new Map<ConsumeQueue, Promise<void>>()
   /** The entry that was last found intact, and how often in a row. */
   #lastIntact: { readonly queue: ConsumeQueue; readonly queueOffset: number; count: number } | undefined
-  /** Log ranges already sent for repair. Not sent again: a range can be intact and still not match its entry. */
-  readonly #reported = new RangeSet()
+  /** Log ranges already sent for repair, so that an intact range with a wrong entry is not sent again and again. */
+  readonly #reportedRanges = new RangeSet()
   #isStopped = false
 
   constructor(parts: EntryRepairParts) {
@@ -60,7 +60,7 @@ export class EntryRepair {
 
   /** Whether the record of this offset is known to be lost. */
   isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
-    return this.#parts.damaged.isKnown(queue, queueOffset) && !this.#isWaiting(queue, queueOffset)
+    return this.#parts.damaged.isKnown(queue, queueOffset) && !this.#isAwaitingRepair(queue, queueOffset)
   }
 
   /**
@@ -96,14 +96,15 @@ export class EntryRepair {
       await this.#inSlices(this.#repairSteps(queue, queueOffset))
     } catch (error) {
       if (!(error instanceof AwaitsRepair)) throw error
-      const isOwn = this.#isWaiting(queue, queueOffset)
-      const isDecided = (): boolean => !(isOwn ? this.#isWaiting(queue, queueOffset) : damage.isWaiting)
-      await waitUntil(clock, () => this.#isStopped || isDecided(), WAIT_MS_MAX)
+      const isOwn = this.#isAwaitingRepair(queue, queueOffset)
+      const isDecided = (): boolean =>
+        !(isOwn ? this.#isAwaitingRepair(queue, queueOffset) : damage.isWaiting)
+      await waitUntil(clock, () => this.#isStopped || isDecided(), REPAIR_WAIT_MS_MAX)
       if (this.#isStopped || !isDecided()) throw error
     }
   }
 
-  #isWaiting(queue: ConsumeQueue, queueOffset: number): boolean {
+  #isAwaitingRepair(queue: ConsumeQueue, queueOffset: number): boolean {
     const { damage } = this.#parts
     const entry = damage.isWaiting ? queue.logEntry(queueOffset) : undefined
     return (
@@ -160,7 +161,7 @@ export class EntryRepair {
     const isAgain = this.#lastIntact?.queue === queue && this.#lastIntact.queueOffset === queueOffset
     const count = isAgain && this.#lastIntact ? this.#lastIntact.count + 1 : 1
     this.#lastIntact = { queue, queueOffset, count }
-    if (count > READS_MAX)
+    if (count > INTACT_REREADS_MAX)
       this.markLost(queue, queueOffset, 'each read from disk returns something different')
     this.#parts.queues.reads.forgetRead(queue, queueOffset)
     this.#parts.reader.forgetRead(queue.logEntry(queueOffset)?.physicalOffset ?? 0)
@@ -170,7 +171,7 @@ export class EntryRepair {
   *#repairBetween(queue: ConsumeQueue, first: number, end: number): Generator<void> {
     const { confirmedEnd, deletedEnd, log, queues, redispatch } = this.#parts
     const before = first > queue.logStart ? queue.logEntry(first - 1) : undefined
-    // The intact neighbours can be entries of the same batch in other slots; then the search must include it.
+    // Start the log search at the previous intact entry's record if that can be the same batch, else after it.
     const from = before ? searchStart(before, first) : Math.max(log.minOffset, deletedEnd(queue.topic))
     const after = end < queue.maxOffset ? queue.logEntry(end) : undefined
     const to = after && after.physicalOffset + (after.queueOffset < end ? after.bytes : 0)
@@ -197,15 +198,15 @@ export class EntryRepair {
     const range = { from: physicalOffset, end: physicalOffset + bytes }
     // Older parts of a log have no checksums, so only a reader notices their damage. Report it for repair.
     const isNew =
-      damage.hasReplicas() && !damage.overlaps(range.from, range.end) && !this.#reported.covers(range)
+      damage.hasReplicas() && !damage.overlaps(range.from, range.end) && !this.#reportedRanges.covers(range)
     if (isNew && lookup.isGapAt(queue, queueOffset)) {
-      this.#reported.add(range)
+      this.#reportedRanges.add(range)
       damage.add(range)
     }
     damage.throwIfAwaitingRepair(range.from, range.end)
     // A placeholder entry does not show where its record was, so wait for any pending repair.
     if (damage.isWaiting && !damage.lost.overlaps(range.from, range.end)) throw new AwaitsRepair()
-    damaged.note({
+    damaged.reportSkipped({
       topic,
       queueId,
       queueOffset,
@@ -243,7 +244,7 @@ function* lastOffsetWithSameEntry(queue: ConsumeQueue, from: number, step: 1 | -
   return last
 }
 
-/** Log offset at which the search for the record of `first` begins, given the intact entry before it. */
+/** Log offset from which to search for the record of queue offset `first`. `before` is the previous intact entry. */
 function searchStart(before: QueueEntry, first: number): number {
   return before.physicalOffset + (endOf(before) > first ? 0 : before.bytes)
 }

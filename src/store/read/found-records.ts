@@ -15,16 +15,16 @@ export class FoundRecords {
   #at = 0
   #queue: ConsumeQueue | undefined
   /** Lowest queue offset that the next record can have. */
-  #next = 0
+  #nextQueueOffset = 0
   #isSealed = false
 
   /**
-   * Copies the result and stops before the first record.
+   * Copies the result of a read, and positions the iterator before its first record.
    * @param from queue offset from which on the records were read
    */
   copy(slices: SliceList, queue: ConsumeQueue, from: number): void {
     this.#queue = queue
-    this.#next = from
+    this.#nextQueueOffset = from
     this.#isSealed = from < queue.sealedEnd
     this.#bytes = Buffer.allocUnsafe(slices.bytes)
     slices.copyTo(this.#bytes, 0)
@@ -42,19 +42,20 @@ export class FoundRecords {
     const offset = Number(this.#bytes.readBigInt64BE(this.#at + 28))
     if (record.read(this.#bytes, this.#at, this.#bytes.length, offset) !== 'message') return 'damaged'
     if (record.queueId !== this.#queue?.queueId || !this.#isInPlace(record)) return 'damaged'
-    this.#next = record.queueOffset + record.count
+    this.#nextQueueOffset = record.queueOffset + record.count
     this.#at += record.bytes
     return 'message'
   }
 
   /**
-   * Whether the record is at its place in the queue. The reader may have skipped others before it;
-   * otherwise its queue offset is damaged, and may be that of another message.
+   * Whether the record's queue offset is credible: it is the expected one, or the queue's entry confirms it. A damaged
+   * offset could be that of another message.
    */
   #isInPlace({ count, physicalOffset, queueOffset }: RecordScan): boolean {
     // Records from segments need no check, because the segment's checksum covers their offsets too.
-    if (queueOffset === this.#next || this.#isSealed) return true
-    const entry = queueOffset + count > this.#next ? this.#queue?.entrySync(queueOffset) : undefined
+    if (queueOffset === this.#nextQueueOffset || this.#isSealed) return true
+    const entry =
+      queueOffset + count > this.#nextQueueOffset ? this.#queue?.entrySync(queueOffset) : undefined
     // The messages of a batch have consecutive log offsets.
     return entry !== undefined && entry.physicalOffset + queueOffset - entry.queueOffset === physicalOffset
   }

@@ -98,8 +98,8 @@ export class MessageLookup {
   }
 
   /**
-   * Unpacks a valid record, which must not change meanwhile.
-   * @returns undefined if it is no batch of this store
+   * Unpacks a stored batch. `stored` must be valid, and must not change meanwhile.
+   * @returns undefined if it is not a batch of this store
    */
   async load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
     if (!stored || !this.#isBatch(stored) || !this.#isGenuine(stored)) return undefined
@@ -141,7 +141,7 @@ export class MessageLookup {
     return !this.#isBatch(stored) && !isWithheld(stored, 0)
   }
 
-  /** False for a record forged inside another's body. Records of deleted topics pass, since nobody delivers them. */
+  /** Whether a record is real, and not forged inside another's body. Always true for records of deleted topics. */
   #isGenuine(stored: Buffer): boolean {
     const { deletedEnd, lookup, queues } = this.#parts
     const { physicalOffset, queueId, queueOffset, count, topic } = this.#parse(stored)

@@ -1,7 +1,7 @@
 import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import { int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { ownOffsetOf, type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
+import { type RecordScan, recordsIn, storedLogOffsetOf } from '../../protocol/message/record-scan.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
@@ -16,7 +16,7 @@ import type { ReadRequest, ReadStatus, RecordBlock } from './read-request.ts'
 import { isOutOfTime, ReadSelection } from './read-selection.ts'
 import type { SealedRecords } from './sealed-records.ts'
 
-/** Minimum number of entries scanned in one read: max(16,000 bytes, 20 x count) of the ConsumeQueue. */
+/** Minimum number of queue entries that one read may scan, as in RocketMQ: 16,000 bytes of 20-byte entries. */
 const SCAN_ENTRIES_MIN = 800
 
 /** A read from segments ends when its filter has rejected this many bytes. */
@@ -96,7 +96,7 @@ export class MessageReader {
   }
 
   /**
-   * Like `read`, for an offset that the log no longer has.
+   * Reads messages from a block of records, for an offset that the log no longer has.
    * @param block the records around that offset or, if they are not in memory, the function that `load` must call
    */
   readBlock(
@@ -152,7 +152,7 @@ export class MessageReader {
       return batch ? this.#addBatchMessages(batch, from, this.#selection.hotFrom, request) : from
     }
     if (!isBatch && !mayMatch(request, buffer, record)) return endOf(record)
-    // The block is in memory, so the limits for recent (hot) messages apply.
+    // Apply the read limits for recent (hot) messages, because the block is already in memory.
     if (!this.#selection.hasRoom(this.#selection.hotFrom, bytes) || isOutOfTime(request)) return from
     const { count, bytes: bytesBefore, lastEnd } = slices
     slices.add(buffer, at, at + bytes)
@@ -194,7 +194,7 @@ export class MessageReader {
         this.#selection.load = () =>
           reads.load(queue, queueOffset, { bytesMax, countMax: isWhole ? end : countMax })
       if (!block) break
-      if (block.records.length > 0) this.#lastExaminedAt = ownOffsetOf(block.records)
+      if (block.records.length > 0) this.#lastExaminedAt = storedLogOffsetOf(block.records)
       // Limit the read to this block's offsets, because a run can begin and end inside a batch.
       this.maxOffset = block.next
       offset = this.#addBlock(block, {
@@ -274,7 +274,7 @@ export class MessageReader {
   }
 
   /**
-   * Adds a batch's messages. @param limitedAt log offset that selects the hot or the cold read limits
+   * Adds a batch's messages. @param limitedAt log offset whose age selects the limits for recent or old messages
    * @returns the offset of the first message that was not added
    */
   #addBatchMessages(batch: BatchMessages, from: number, limitedAt: number, request: ReadRequest): number {
@@ -299,10 +299,7 @@ export class MessageReader {
     this.#selection.load ??= () => this.#entries.load(queue, offset)
   }
 
-  /**
-   * Sets the final status. If messages were found, they are a complete result; missing data is
-   * loaded only if there are none.
-   */
+  /** Sets the status of the read. Data that is not in memory is loaded only if the read has found no message at all. */
   #finish(offset: number): void {
     this.nextBeginOffset = offset
     if (this.#selection.count > 0) return

@@ -64,7 +64,7 @@ export class QueueRecords {
   }
 }
 
-/** Limits a read by its number of messages only. */
+/** Returns read limits that restrict only the number of messages, not their size. */
 export function countLimits(countMax: number): ReadLimits {
   return {
     hotCountMax: countMax,

@@ -21,7 +21,7 @@ export interface MessageFilter {
    * `mayMatch` has accepted the entry. Not defined by filters that need only the entry.
    */
   matchesRecord?(source: Buffer, at: number, end: number): boolean
-  /** Cost of the last `matchesRecord`, in the steps that a `ReadBudget` counts. */
+  /** Cost of the last `matchesRecord` call, in filter evaluation steps, which count toward the `ReadBudget`. */
   readonly steps?: number
 }
 
@@ -53,6 +53,6 @@ export interface ReadRequest {
 /** Records of a queue that come from outside the log, such as from a segment, in the log's record format. */
 export interface RecordBlock {
   readonly records: Buffer
-  /** Offset of the next block. Offsets before it that `records` lacks have no record any more. */
+  /** Queue offset at which the next block begins. Earlier offsets that `records` lacks were deleted. */
   readonly next: number
 }

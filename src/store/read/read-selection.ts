@@ -28,7 +28,7 @@ export class ReadSelection {
     this.load = undefined
   }
 
-  /** Sets the limits that apply from the second message on. Settings may change between two reads. */
+  /** Sets the read's count and size limits. They never exclude the first message. */
   setLimits({ bytesMax, countMax }: ReadRequest): void {
     const limits = this.#limits
     this.hotFrom = this.#logEnd() - limits.hotDistanceBytes
@@ -65,7 +65,7 @@ export class ReadSelection {
   }
 }
 
-/** Whether the filter of a read may check no further record. */
+/** Whether a read has used up its time budget for filtering records. */
 export function isOutOfTime({ budget, filter }: ReadRequest): boolean {
   return filter?.matchesRecord !== undefined && budget?.isSpent(filter) === true
 }

@@ -107,12 +107,12 @@ export class RecordLookup {
     return this.#scan.read(record, 0, record.length, physicalOffset) === 'message'
   }
 
-  /** Returns the whole record of the entry at this offset. */
+  /** Returns the valid record at this queue offset; undefined if there is none. */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
     const entry = queue.logEntry(queueOffset)
     const record = entry && this.#isInLog(entry) ? this.#recordIn(entry) : undefined
     if (entry && record) {
-      if (this.#damaged.isWhole(queue, entry, record, 0)) return record
+      if (this.#damaged.isValidRecord(queue, entry, record, 0)) return record
       if (this.#reader.isDamaged(entry.physicalOffset, entry.bytes)) this.#damaged.reason = WRONG_CHECKSUM
       return undefined
     }
@@ -120,7 +120,7 @@ export class RecordLookup {
     return undefined
   }
 
-  /** Reads the bytes of an entry's record. A record that is not durable yet is in memory, in one piece. */
+  /** Reads the bytes of an entry's record, from memory if it is not durable yet. */
   #recordIn({ bytes, physicalOffset }: QueueEntry): Buffer | undefined {
     const isDurable = physicalOffset + bytes <= this.#log.durableEnd
     return isDurable
@@ -136,8 +136,8 @@ export class RecordLookup {
   }
 
   /**
-   * Whether the entry at this offset points to a part of the log without a whole record: then the
-   * log is damaged, not the entry.
+   * Whether the entry at this offset points to a log range without a valid record. Then the log is damaged, not the
+   * entry.
    */
   isGapAt(queue: ConsumeQueue, queueOffset: number): boolean {
     const entry = queue.logEntry(queueOffset)
@@ -213,7 +213,7 @@ export class RecordLookup {
     return scan.bytes === bytes && (isNoted || (isOfQueue && scan.count === count))
   }
 
-  /** Like `holds`, for a guessed entry: only its whole record counts, and a wrong guess takes one short read. */
+  /** Whether the log has a valid record that matches this entry exactly. A mismatch costs only one short read. */
   hasRecordOf(queue: Pick<ConsumeQueue, 'queueId' | 'topic'>, entry: QueueEntry): boolean {
     const { bytes, physicalOffset, queueOffset } = entry
     const head = Buffer.alloc(8)
@@ -225,14 +225,14 @@ export class RecordLookup {
   }
 
   /**
-   * Whether no whole record overlaps this range. Entries from before a cut of the log point into
-   * newer records instead. The unused end of a file is no gap: only a wrong entry points there.
+   * Whether this log range is damaged, that is, no valid record overlaps it. The unused end of a file does not count as
+   * damage, because only a wrong entry points there.
    */
   #isGap(offset: number, bytes: number): boolean {
     const { files } = this.#log
     const end = offset + bytes
     if (this.#damage.overlaps(offset, end) && this.#damage.hasReplicas()) {
-      // An entry with a wrong size can reach from its valid record into the damage. That is no gap.
+      // If a valid record begins here, the log is not damaged: the entry only has a wrong size.
       const wholeBytes = validRecordSizeAt(files, offset)
       return wholeBytes === 0 || wholeBytes >= bytes
     }

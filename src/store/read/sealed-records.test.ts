@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
-import { ownOffsetOf, recordsIn } from '../../protocol/message/record-scan.ts'
+import { recordsIn, storedLogOffsetOf } from '../../protocol/message/record-scan.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { QUEUE_ENDS_FILE } from '../consume-queue/queue-ends.ts'
@@ -75,7 +75,7 @@ class SealingStore extends TestStore {
       const next = kept.find((each) => each.queueOffset >= queueOffset)
       const record = store.recordOf(queue, queueOffset)
       const position = next?.queueOffset === queueOffset ? physicalOffset : undefined
-      assert.equal(record && ownOffsetOf(record), position)
+      assert.equal(record && storedLogOffsetOf(record), position)
       assert.equal(queue.entrySync(queueOffset)?.physicalOffset, position)
       assert.deepEqual(await store.search.entry(queue, queueOffset), queue.entrySync(queueOffset))
       assert.equal(await store.search.storedMsAt(queue, queueOffset), next?.storedMs)

@@ -11,7 +11,7 @@ import type { SegmentReads } from '../segments/segment-reads.ts'
 import type { SegmentBlock } from '../segments/segment-search.ts'
 import type { Segments } from '../segments/segments.ts'
 
-/** Presents a queue's runs in segments as the older part of that queue. Reads throw as those of `SegmentReads`. */
+/** Presents a queue's records in segments as the older part of that queue. Its reads throw like `SegmentReads`. */
 export class SealedRecords implements SealedEntries<ConsumeQueue> {
   readonly reads: SegmentReads
   readonly #segments: Segments
@@ -100,7 +100,7 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return first < end ? Math.max(this.entryFrom(queue, first)?.queueOffset ?? end, first) : end
   }
 
-  /** Whether both ends of a range of queue offsets lie in runs that have a time table. */
+  /** Whether both ends of a range of queue offsets are in segments that store the timestamps of their blocks. */
   hasTimes(queue: ConsumeQueue, { end, from }: Range): boolean {
     const runs = this.#segments.runsOf(queue)
     return [from, end - 1].every((offset) => Number.isFinite(runs[runIndexFrom(runs, offset)]?.latestMs))
@@ -135,7 +135,7 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
   }
 }
 
-/** Mean size of a run's blocks. In a volume, each row is a whole run, so its member segments give the estimate. */
+/** Estimates the mean size of a run's blocks. A volume lists no blocks, so its member segments are used instead. */
 function blockBytesOf({ bytes, end, endBlock, firstBlock, from, segment }: Run): number {
   const rowBytes = bytes / Math.max(endBlock - firstBlock, 1)
   const blockCount = segment.members?.reduce((sum, { layout }) => sum + layout.blockCount, 0)

@@ -13,9 +13,9 @@ export interface TimeSpan extends Range {
   /** Upper bound for the producer timestamps in the span. */
   readonly latestMs: number
   readonly lastStoredMs: number
-  /** Divides the span into smaller spans. @throws the disk's error; MqError busy */
+  /** Divides this range into smaller ranges with tighter time bounds. @throws the disk's error; MqError busy */
   readonly parts?: () => Promise<TimeSpan[]>
-  /** Set if the span's records are not indexed yet. Read them, and pass the result to `TimeIndex.keep`. */
+  /** Set if the time index lacks these records. The caller reads them, and passes their times to `TimeIndex.keep`. */
   readonly isUnread?: boolean
 }
 
@@ -26,7 +26,7 @@ interface Store {
 
 const NO_LIMITS = { latestMs: Number.POSITIVE_INFINITY, lastStoredMs: Number.POSITIVE_INFINITY }
 
-/** Divides a queue into spans, for one search. Each list of spans is in the order of their offsets, without gaps. */
+/** Divides a queue into offset ranges with known time bounds, for one search by time. Lists have no gaps. */
 export class TimeSpans {
   readonly #store: Store
   readonly #queue: ConsumeQueue
@@ -46,9 +46,7 @@ export class TimeSpans {
     }))
   }
 
-  /**
-   * Builds the span of a run. `named` is the segment in the manifest: the run's own, or the volume that contains it.
-   */
+  /** Returns a run's offsets and time bounds. `named` is the run's segment, or the volume that contains it. */
   #spanOfRun(run: Run, named: Segment): TimeSpan {
     const inTables = (range: Range): TimeSpan => ({
       ...range,
@@ -73,7 +71,7 @@ export class TimeSpans {
     const spans = rows.map((row, index): TimeSpan => {
       if (run.segment.members)
         return this.#spanOfRun({ ...memberRun(run, row), latestMs: row.latestMs }, named)
-      // If all rows are intact, the offsets between two rows have no record, and can join the later span.
+      // If the block table is intact, offsets between two blocks have no record, so they can join the later range.
       const before = rows.length === run.endBlock - run.firstBlock ? (rows[index - 1]?.end ?? 0) : row.from
       return {
         from: before,
@@ -86,7 +84,7 @@ export class TimeSpans {
   }
 }
 
-/** Time bounds of a span. Without a time table, `run.aheadMs` still bounds the producer timestamps. */
+/** Time bounds of a range of a run. Without stored producer timestamps, they are derived from the store time. */
 function timeBoundsOf(
   { lastStoredMs, latestMs }: Omit<TimeSpan, keyof Range>,
   run: Run,
@@ -98,7 +96,7 @@ function unindexedSpan(range: Range): TimeSpan {
   return { ...range, ...NO_LIMITS, isUnread: true }
 }
 
-/** Returns the spans without overlaps, as copies, because the newest spans still grow. */
+/** Returns the time index entries without overlaps. They are copies, because the newest entries still grow. */
 function withoutOverlaps(spans: readonly IndexedSpan[]): TimeSpan[] {
   const disjoint: TimeSpan[] = []
   for (const { end, from, lastStoredMs, latestMs } of spans) {
@@ -108,7 +106,7 @@ function withoutOverlaps(spans: readonly IndexedSpan[]): TimeSpan[] {
   return disjoint
 }
 
-/** Cuts ascending spans to a range, and adds one for each gap. */
+/** Clips ascending time index ranges to `range`, and fills each gap between them with the result of `ofGap`. */
 function coverRange(spans: readonly TimeSpan[], range: Range, ofGap: (gap: Range) => TimeSpan): TimeSpan[] {
   const all: TimeSpan[] = []
   let at = range.from

@@ -10,7 +10,7 @@ export const ABORT_FILE = new StoreFile('abort', {
   backup: 'leftOut',
 })
 
-/** Appended to the process id in the `abort` file once all is synced. Earlier releases do not read that id. */
+/** Appended to the process id in the `abort` file once all data is synced. Older releases ignore the file's text. */
 const SYNCED_SUFFIX = ':synced'
 
 /**

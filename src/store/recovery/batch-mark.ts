@@ -3,7 +3,7 @@ import { jsonLine } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
 
-/** Marks a log with batches from a RocketMQ broker. Marking the format feature instead would exclude Java slaves. */
+/** File that shows that a RocketMQ broker wrote batches to the log. A format feature would lock out Java slaves. */
 export const FOREIGN_BATCHES_FILE = new StateFile<true>('ternmq/foreign-batches', {
   about: 'marks that the log has had whole batches of a RocketMQ broker',
   detectedBy: 'twin',

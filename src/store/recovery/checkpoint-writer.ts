@@ -31,8 +31,8 @@ const CHECKPOINT_BYTES = 128 * 1024 * 1024
 const CHECKPOINT_TIME_FRACTION = 1 / 4
 
 /**
- * Maximum fraction of time for checkpoints while few messages arrive, and the longest resulting pause. A longer pause
- * would leave too much to save at a stop.
+ * Maximum fraction of time for checkpoints while few messages arrive. The pause is capped by the next constant, because
+ * a longer one would leave too much to save at a stop.
  */
 const IDLE_CHECKPOINT_TIME_FRACTION = 1 / 20
 const IDLE_PAUSE_MS_MAX = 30_000
@@ -58,10 +58,7 @@ export class CheckpointWriter {
   readonly queueEnds: QueueEnds
   /** Marker file that reports a failed datasync to the next process. The next successful checkpoint clears it. */
   readonly mark: SyncFailureMark
-  /**
-   * Log offset up to which all records are dispatched durably. No saved position is lower, so that
-   * no recovery begins before it.
-   */
+  /** Log offset of the last checkpoint: all earlier records are dispatched durably, so no recovery begins before it. */
   checkpointedOffset = 0
   /**
    * Why the last checkpoints have failed, and the monotonic time of the first of them; undefined if
@@ -103,7 +100,7 @@ export class CheckpointWriter {
     pipeline: AppendPipeline
     watch: DiskWatch
     settings: StoreSettings
-    /** Called before the positions of a checkpoint are saved. */
+    /** Called just before a checkpoint saves its recovery positions. */
     beforePositions: () => void
     /** Returns the log offset before which topic deletions can be forgotten. */
     deletionsFrom: () => number
@@ -142,13 +139,13 @@ export class CheckpointWriter {
 
   /** Called after files were deleted. Retries a checkpoint that had no space. */
   onSpaceFreed(): void {
-    if (this.#lacksDiskSpace && !this.#isRunning && !this.#isStopped) this.#begin()
+    if (this.#lacksDiskSpace && !this.#isRunning && !this.#isStopped) this.#beginCheckpoint()
   }
 
-  /** Writes a checkpoint now, because a log file waits for it. Never rejects. */
+  /** Writes a checkpoint now, because a log file cannot be deleted before it. Never rejects. */
   async hurry(): Promise<void> {
     await this.#running
-    if (!this.#isRunning && !this.#isStopped && !this.failure) this.#begin()
+    if (!this.#isRunning && !this.#isStopped && !this.failure) this.#beginCheckpoint()
     await this.#running
   }
 
@@ -173,7 +170,7 @@ export class CheckpointWriter {
     return minOffset > 0 && (this.queueEnds.of(topic, queueId)?.lastRecordAt ?? minOffset) < minOffset
   }
 
-  /** Whether queues have lost their files. See `QueueInventory.missing`. */
+  /** Whether any queue that the inventory lists has lost its files. */
   *areQueuesMissing(isThorough: (topic: string) => boolean): Steps<boolean> {
     const missing = yield* this.inventory.missing(this.#queues, isThorough, (topic, id) =>
       this.hasExpired(topic, id),
@@ -183,7 +180,7 @@ export class CheckpointWriter {
     return missing.length > 0
   }
 
-  /** Saves that nothing is dispatched, before queues are built again from the whole log. */
+  /** Resets the checkpoint to "nothing dispatched", before the queues are rebuilt from the whole log. */
   queuesLost(positions: Positions | undefined): void {
     const { index, lastStoreTimestampMs } = positions ?? NOTHING_DISPATCHED
     this.replacePositions({ ...NOTHING_DISPATCHED, index, lastStoreTimestampMs })
@@ -211,9 +208,8 @@ export class CheckpointWriter {
   }
 
   /**
-   * Called after recovery. The log is durable then; everything else will be with the first
-   * checkpoint.
-   * @param noted positions that the next start would find; undefined when none fit the log
+   * Called after recovery, when only the log is durable. The first checkpoint makes the rest durable.
+   * @param noted the saved checkpoint positions; undefined when none fit the log
    */
   recovered(noted: Positions | undefined): void {
     // The previous process may have been killed before it synced a queue's folder and listed the queue.
@@ -274,14 +270,14 @@ export class CheckpointWriter {
       this.#checksums.write()
       this.#entryChecksums.write()
       void this.#timeIndex.save()
-      if (this.#isEarlyCheckpointDue) this.#begin()
+      if (this.#isEarlyCheckpointDue) this.#beginCheckpoint()
       this.#scheduleCheck()
     })
   }
 
   #scheduleCheckpoint(delayMs: number): void {
     if (this.#isStopped) return
-    this.#checkpointTimer = this.#host.clock.after(delayMs, () => this.#begin())
+    this.#checkpointTimer = this.#host.clock.after(delayMs, () => this.#beginCheckpoint())
   }
 
   /** Whether there are many new bytes since the last checkpoint, and the pause after it is over. */
@@ -290,12 +286,12 @@ export class CheckpointWriter {
     return bytes > CHECKPOINT_BYTES && !this.#isRunning && this.#host.clock.monoMs() >= this.#pausedUntilMs
   }
 
-  #begin(): void {
+  #beginCheckpoint(): void {
     const { clock } = this.#host
     const beganMs = clock.monoMs()
     this.#checkpointTimer?.cancel()
     this.#isRunning = true
-    this.#running = this.#run().then((isDone) => {
+    this.#running = this.#tryCheckpoint().then((isDone) => {
       this.#isRunning = false
       const endedMs = clock.monoMs()
       const restFor = (part: number): number => (isDone ? (endedMs - beganMs) * (1 / part - 1) : 0)
@@ -307,7 +303,7 @@ export class CheckpointWriter {
   }
 
   /** @returns whether the checkpoint was written */
-  async #run(): Promise<boolean> {
+  async #tryCheckpoint(): Promise<boolean> {
     let isDone = true
     try {
       await this.#writeOneCheckpoint()
@@ -332,7 +328,7 @@ export class CheckpointWriter {
    */
   async #writeOneCheckpoint(): Promise<void> {
     const positions = this.#currentPositions()
-    // An empty replica can start at its master's first offset. Recovery would mistake that position for a lost log.
+    // Save no log position for an empty replica, because recovery would take a non-zero one as a sign of a lost log.
     const hasLog = !this.#log.files.isEmpty
     if (positions.dispatched === this.checkpointedOffset && !this.mark.isSet && !this.#isStopped) return
     await this.syncLog(positions.dispatched)
@@ -403,7 +399,7 @@ export class CheckpointWriter {
     }
   }
 
-  /** Adds some of the new queues to the inventory. */
+  /** Adds the next batch of newly created queues to the inventory file. */
   #listNewQueues(): void {
     this.#throwIfAbandoned()
     const added = this.#queues.writes.takeNew(QUEUES_PER_SLICE)

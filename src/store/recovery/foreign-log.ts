@@ -10,8 +10,8 @@ import { allLogDirs, type StoreDirs } from '../store-settings.ts'
 import { bytesAt } from './lost-log.ts'
 import { fitsLog, mayLackEnd, type Positions } from './recovery-positions.ts'
 
-/** Number of queues that are compared with a log, and of entries per queue. */
-const QUEUES_MAX = 16
+/** Number of queues sampled to check that a log belongs to this store. `ENTRIES_MAX` entries are read from each. */
+const SAMPLED_QUEUES_MAX = 16
 const ENTRIES_MAX = 8
 
 /**
@@ -48,9 +48,8 @@ function queuesMatchLog(disk: Disk, { rootDir }: StoreDirs, files: FileSequence)
 }
 
 /**
- * Returns the positions of the last process if they belong to this log. They also do if the log has
- * lost its end, as long as queues point to the rest: the queues keep the offsets of the lost
- * messages.
+ * Returns the last checkpoint's positions if they belong to this log. That includes a log that has lost its end, as
+ * long as queues point to the rest: the queues keep the offsets of the lost messages.
  */
 export function positionsMatchingLog(
   store: { readonly disk: Disk; readonly place: StoreDirs; readonly files: FileSequence },
@@ -93,7 +92,7 @@ function sampleQueueDirs(disk: Disk, root: string): string[] {
     const isTopic = disk.statSync(`${root}/${topic}`)?.isDirectory
     const queueId = isTopic ? disk.listSync(`${root}/${topic}`).find((name) => /^\d+$/.test(name)) : undefined
     if (queueId !== undefined) queues.push(`${root}/${topic}/${queueId}`)
-    if (queues.length === QUEUES_MAX) break
+    if (queues.length === SAMPLED_QUEUES_MAX) break
   }
   return queues
 }

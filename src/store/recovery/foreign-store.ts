@@ -8,7 +8,7 @@ import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 /** First bytes of a DLedger log, where other logs have the size of a record (DLedgerEntryCoder, `CURRENT_MAGIC`). */
 const LEDGER_MAGIC = 1
 
-/** RocksDB folders that RocketMQ may use for queues, topics or offsets, each with a check for the usual plain files. */
+/** The folders in which RocketMQ keeps RocksDB data, each with a test for the plain files that would replace it. */
 const rocksDbFolders = [
   {
     dir: 'consumequeue',

@@ -8,9 +8,9 @@ import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
 
 /** How often to check whether the index has stopped. */
-const INTERVAL_MS = 2000
+const CHECK_INTERVAL_MS = 2000
 
-/** Records indexed before other work can run, and length of that pause. */
+/** Number of records indexed in one step. The index then pauses for `PAUSE_MS`, so that other work can run. */
 const RECORDS_PER_SLICE = 2000
 const PAUSE_MS = 5
 
@@ -24,7 +24,7 @@ export class IndexCatchUp {
   readonly #clock: Clock
   readonly #log: Logger
   #timer: Timer | undefined
-  /** Log offset of the next step; undefined while the index is not reopened. */
+  /** Log offset at which indexing continues; undefined until the stopped index has been reopened. */
   #nextLogOffset: number | undefined
   /** Records before this offset were in the index when it was reopened. */
   #indexedEnd = 0
@@ -48,7 +48,7 @@ export class IndexCatchUp {
   }
 
   start(): void {
-    this.#scheduleStep(INTERVAL_MS)
+    this.#scheduleStep(CHECK_INTERVAL_MS)
   }
 
   stop(): void {
@@ -62,7 +62,7 @@ export class IndexCatchUp {
    */
   async repeatFrom(offset: number): Promise<void> {
     const index = this.#index
-    await waitUntil(this.#clock, () => !index.isFlushing, INTERVAL_MS)
+    await waitUntil(this.#clock, () => !index.isFlushing, CHECK_INTERVAL_MS)
     const isBefore =
       index.failure !== undefined && this.#nextLogOffset === undefined && index.nextOffset <= offset
     if (!this.#timer || isBefore) return
@@ -72,7 +72,7 @@ export class IndexCatchUp {
 
   #scheduleStep(delayMs: number): void {
     this.#timer = this.#clock.after(delayMs, () => {
-      this.#scheduleStep(this.#step() ? PAUSE_MS : INTERVAL_MS)
+      this.#scheduleStep(this.#step() ? PAUSE_MS : CHECK_INTERVAL_MS)
     })
   }
 
@@ -80,7 +80,7 @@ export class IndexCatchUp {
   #step(): boolean {
     if (this.#index.failure === undefined || this.#damage.isWaiting) return false
     try {
-      this.#nextLogOffset ??= this.#begin()
+      this.#nextLogOffset ??= this.#reopenIndex()
       return this.#indexNextRecords(this.#nextLogOffset)
     } catch (error) {
       this.#nextLogOffset = undefined
@@ -89,7 +89,7 @@ export class IndexCatchUp {
     }
   }
 
-  #begin(): number {
+  #reopenIndex(): number {
     this.#index.reopen()
     this.#indexedEnd = this.#index.nextOffset
     return this.#commitLog.files.startOf(this.#indexedEnd)

@@ -39,10 +39,9 @@ export class LogGuard {
   }
 
   /**
-   * Checks for signs that the log has more files than those in `storePathCommitLog`. Changes
-   * nothing.
+   * Checks for signs that the log has more files than those in `storePathCommitLog`. Changes nothing.
    * @param isFetching whether other replicas provide missing files
-   * @returns the lost part, if the operator has accepted the loss, or if it must be fetched and no positions know it
+   * @returns the lost part, if the operator has accepted the loss, or if it must be fetched and no checkpoint covers it
    * @throws MqError badSetting when files are missing
    */
   check(isFetching = false): LostLog | undefined {
@@ -58,9 +57,7 @@ export class LogGuard {
     return lostLog
   }
 
-  /**
-   * Log offset up to which the last process has saved checksums, and so has written. Recovery destroys this evidence.
-   */
+  /** Log offset up to which the last process saved checksums, which proves that length. Call it before recovery. */
   checksummedEnd(): number {
     const { disk, log: logger } = this.#host
     return checksummedEnd({ disk, logger, rootDir: this.#settings.rootDir, fileBytes: this.#files.fileBytes })
@@ -91,8 +88,8 @@ export class LogGuard {
     this.#host.log.error({ sign, start }, 'the log and its messages are lost; a new log begins after it')
     let positions = noted
     if (isPart && (noted?.dispatched ?? end) >= foundEnd) {
-      // Queues that extend beyond the remaining log are complete. Save that for the next start, in case this one is
-      // interrupted.
+      // Checkpoint the new log start now, so that an interrupted start does not truncate queues that reach past the old
+      // log.
       positions = { ...NOTHING_DISPATCHED, ...noted, dispatched: start, lastRecordAt: -1 }
       this.#checkpointer.replacePositions(positions)
     }

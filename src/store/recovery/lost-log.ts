@@ -18,7 +18,7 @@ export interface LostLog {
   readonly sign: string
   /** A log offset after everything that is known of the lost log. */
   readonly end: number
-  /** Whether some files of the log exist. */
+  /** Whether only a part of the log is missing. */
   readonly isPart: boolean
 }
 
@@ -97,8 +97,7 @@ function findLostPart(disk: Disk, known: KnownLog, foundEnd: number): LostLog | 
     // that.
     const isEmptied =
       files.length === 0 && oldest !== undefined && !names.has(oldest) && Number(oldest) < foundEnd
-    // A folder that is no longer configured is fine if all its files also exist here: it was copied, and the copies may
-    // have grown since.
+    // A folder that is no longer configured is no loss if all its files also exist in a current one: it was copied.
     const isMissing = (name: string): boolean => !names.has(name) && Number(name) < (savedEnd ?? 0)
     const hasMore = !logDirs.includes(dir) && files.some(isMissing)
     if (!isEmptied && !hasMore) continue
@@ -106,7 +105,7 @@ function findLostPart(disk: Disk, known: KnownLog, foundEnd: number): LostLog | 
     return { sign, end: Math.max(foundEnd, savedEnd ?? 0, endOfLog(disk, dir)), isPart: true }
   }
   if (savedEnd !== undefined && savedEnd <= foundEnd) return undefined
-  // If another program has truncated the log on purpose, no queue points beyond its end either.
+  // Check the queues too: after a deliberate truncation by another program, none points beyond the log's end.
   const queuesEnd = queuesIn(disk, QUEUES_FOLDER.pathIn(rootDir)).end
   if (queuesEnd <= foundEnd) return undefined
   const end = Math.max(savedEnd ?? 0, queuesEnd)
@@ -155,7 +154,7 @@ function endOfQueue(disk: Disk, dir: string): number {
     if (dataEnd === 0) continue
     const at = Math.floor((dataEnd - 1) / CQ_ENTRY_BYTES) * CQ_ENTRY_BYTES
     const { physicalOffset, bytes } = entryAt(bytesAt(disk, `${dir}/${name}`, at, CQ_ENTRY_BYTES), 0)
-    // A new replica gets placeholders for expired records before its first message. They do not prove a log.
+    // Ignore placeholders for expired records, because a new replica gets them without ever having had a log.
     if (bytes === EXPIRED_SIZE && physicalOffset === 0) return 0
     return physicalOffset + (bytes === FILLER_SIZE ? 1 : bytes)
   }

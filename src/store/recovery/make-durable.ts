@@ -6,7 +6,7 @@ import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import { partsOf, type UnsavedCopy, writeAgain } from '../commit-log/unsaved-copy.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 
-/** Bytes that are compared with the device in one step. */
+/** Number of log bytes that are checked in one step for being on disk, and not only in the page cache. */
 const COMPARED_BYTES = 8 * 1024 * 1024
 
 export interface DurableLogParts {
@@ -31,11 +31,11 @@ export function makeDurable(parts: DurableLogParts, from: number): void {
   if (isInterrupted) writeAgain(files, copy.read())
   else if (mark.isSet) copyAndWriteAgain(parts, from)
   try {
-    sync(parts, from)
+    syncAllFiles(parts, from)
   } catch (error) {
     logger.error({ error: messageOf(error) }, 'could not sync the log to disk; writing its end again')
     copyAndWriteAgain(parts, from)
-    sync(parts, from)
+    syncAllFiles(parts, from)
   }
   copy.remove()
 }
@@ -53,7 +53,7 @@ export function* checkDevice(parts: DurableLogParts, from: number, end: number):
   if (at >= end) return
   mark.set(from)
   copyAndWriteAgain(parts, from)
-  sync(parts, from)
+  syncAllFiles(parts, from)
   copy.remove()
 }
 
@@ -73,7 +73,7 @@ function copyAndWriteAgain({ files, copy, logger }: DurableLogParts, from: numbe
  * Syncs all files even if one fails: after the disk has recovered, the kernel reports each old
  * failure once per file.
  */
-function sync({ files, mark }: DurableLogParts, from: number): void {
+function syncAllFiles({ files, mark }: DurableLogParts, from: number): void {
   const errors: unknown[] = []
   for (const start of files.starts) {
     if (start + files.fileBytes <= from) continue

@@ -101,7 +101,7 @@ export class MissingEntries {
     )
   }
 
-  /** Finds the first whole record before the files of a queue, and collects the gaps before it. */
+  /** Finds the queue's first valid record in a log range, and adds the damaged ranges before it to `gaps`. */
   #firstMissing(queue: ConsumeQueue, { from, end }: Range, gaps: Range[]): QueueEntry | undefined {
     const { log, redispatch } = this.#parts
     const walk = new LogWalk(log.files, from, { ...skipAllGaps(end, (gap) => gaps.push(gap)), knownEnd: end })
@@ -122,9 +122,9 @@ export class MissingEntries {
     if (!noted || noted.queueOffset <= queue.maxOffset) return
     const { lastRecordAt: from, queueOffset } = noted
     if (from < log.minOffset || from <= queue.lastRecordAt) return
-    // After the checkpoint, a torn record may have replaced one that a power loss has removed. Do not trust it.
+    // Trust only damage before the checkpoint: after it, a power loss may have put another record at that offset.
     if (from >= checkpointedEnd()) return
-    // A log that was truncated has other records at that offset, or none.
+    // Stop if the log was truncated since, and so has another record at that offset, or none.
     if (!queueLog.holds(queue, placeholderAt(from, queueOffset - 1), false)) return
     const end = from + BLANK_BYTES
     this.#prepareOffsetJump(queue, queueOffset, end, [{ from, end }])
@@ -132,7 +132,7 @@ export class MissingEntries {
     queues.markDirty(queue)
   }
 
-  /** Implements `RedispatchRules.onJump`. A queue with no record in the log gets a placeholder to keep its start. */
+  /** Called before a queue skips offsets. A queue with no record in the log gets a placeholder to keep its start. */
   #prepareOffsetJump(queue: ConsumeQueue, queueOffset: number, end: number, gaps: readonly Range[]): boolean {
     const { log, queueLog } = this.#parts
     const from = Math.max(queue.lastRecordAt, log.minOffset)
@@ -154,8 +154,8 @@ export class MissingEntries {
     for (const gap of new RangeSet(gaps).inside(part)) damage.add(gap)
     const waiting = new RangeSet(damage.waiting.inside(part))
     const [first] = waiting.ranges
-    // A repair that the store must wait for (`isNeeded`) writes the queue entries itself.
-    if (!first || damage.isNeeded) return undefined
+    // No placeholder is needed if the store waits for the repair, because that repair writes the entries itself.
+    if (!first || damage.isRepairRequired) return undefined
     const countMax = Math.ceil(waiting.size / queues.offsetBytesMin) + waiting.ranges.length
     return placeholderAt(first.from, Math.max(missing.from, missing.end - countMax))
   }

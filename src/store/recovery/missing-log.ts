@@ -46,7 +46,7 @@ export function mayFetchFiles(disk: Disk, settings: StoreSettings): boolean {
 /**
  * Loads the log files of a replica. What they lack is filled with zeros, and waits for a repair. Each range is saved
  * before the files change, because they no longer show the loss afterwards.
- * @param repairsFrom see `FileSequence.load`
+ * @param repairsFrom offset from which on files shortened or lost by a crash are filled with zeros
  * @throws the disk's error; MqError storeUnreadable
  */
 export function loadReplicaLog(
@@ -69,7 +69,7 @@ export function loadReplicaLog(
   const isSized = [...sizes].every(([start, bytes]) => start % fileBytes === 0 && bytes <= fileBytes)
   const found = [...sizes.keys()].sort((one, other) => one - other)[0]
   const first = isSized ? expectedLogStart(parts, found, noted) : savedEnd
-  // Lost first files can end after the last checkpoint, so the missing range extends to the first file found.
+  // If the first files are lost, the missing range extends to the first file found, even past the checkpoint.
   const foundFrom = isSized && found !== undefined && first < found ? found : 0
   const knownEnd = Math.max(savedEnd, foundFrom)
   for (let start = first; start < knownEnd; start += fileBytes)
@@ -94,7 +94,7 @@ function markLaterFilesLost(parts: Parts, sizes: ReadonlyMap<number, number>, fr
 
 function markFilesLost({ files, holes }: Parts, sizes: ReadonlyMap<number, number>, starts: Range): void {
   for (let start = starts.from; start < starts.end; start += files.fileBytes)
-    if (!sizes.has(start)) holes.expect(start)
+    if (!sizes.has(start)) holes.markFileLost(start)
 }
 
 /**
@@ -114,9 +114,7 @@ function expectedLogStart(parts: Parts, found: number | undefined, noted: Positi
   return usedRatio > settings.retention.cleanForciblyRatio ? found : first
 }
 
-/**
- * Invalidates the record at the end of a shortened file. Filled with zeros, it could pass its CRC without a checksum.
- */
+/** Invalidates the partial record at the end of a shortened file, which could look valid once padded with zeros. */
 function invalidateCutRecord({ damage, files }: Parts, cut: number): void {
   if (cut === files.startOf(cut) || !files.has(cut) || !damage.overlaps(cut, cut + 1)) return
   const raw = withReadFunction(files, (target, offset) => files.readRawSync(target, offset))
@@ -129,7 +127,7 @@ function invalidateCutRecord({ damage, files }: Parts, cut: number): void {
   files.datasyncSync(start)
 }
 
-/** Detects a last log file that is zeroed or outdated. Valid records at the last record's offset mean another log. */
+/** Detects a zeroed or outdated last log file, in which the checkpoint's last record is missing. */
 function checkLastRecord({ damage, files }: Parts, { dispatched, lastRecordAt }: Positions): void {
   if (!files.has(lastRecordAt) || damage.overlaps(dispatched - 1, dispatched)) return
   const raw = withReadFunction(files, (target, offset) => files.readRawSync(target, offset))

@@ -12,7 +12,7 @@ import {
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { IndexPosition } from '../index/index-service.ts'
 
-/** Log offsets up to which all data that recovery needs is durable. Offsets, not times (R3). */
+/** The content of a checkpoint: the log offsets up to which all data that recovery needs is durable. */
 export interface Positions {
   /** Records before this offset are dispatched, and their queue entries are durable. */
   readonly dispatched: number
@@ -30,7 +30,7 @@ export interface Positions {
 /** Bytes of a record up to and including its physical offset. */
 const HEAD_BYTES = 36
 
-/** A line of JSON and its CRC-32. Written after the datasync of the data that it describes. */
+/** The checkpoint file: a line of JSON and its CRC-32. Written only after the data that it describes is synced. */
 export const POSITIONS_FILE = new StateFile<Positions>('ternmq/positions', {
   about: 'up to where log, queues and key index are durable',
   detectedBy: 'checksums',
@@ -53,7 +53,7 @@ export function usablePositions(file: SavedState<Positions>, log: Logger): Posit
   }
 }
 
-/** Returns the saved positions, unless they are from a program that keeps no checksums. */
+/** Returns the last checkpoint's positions, unless an older release without log checksums wrote them. */
 export function positionsWithChecksums(disk: Disk, rootDir: string, log: Logger): Positions | undefined {
   const positions = usablePositions(POSITIONS_FILE.in(disk, rootDir), log)
   return positions?.logStart === undefined ? undefined : positions
@@ -69,7 +69,7 @@ export function fitsLog(positions: Positions, files: FileSequence): boolean {
   if (lastRecordAt < files.firstOffset) return true
   const head = Buffer.alloc(HEAD_BYTES)
   if (files.readSync(head, lastRecordAt) < HEAD_BYTES) return false
-  // Data that the device has lost does not contradict the positions.
+  // Assume a match if the disk has lost the last record, because nothing then contradicts the checkpoint.
   if (files.hasLost(lastRecordAt, lastRecordAt + HEAD_BYTES)) return true
   if (int64At(head, 28) !== lastRecordAt) return isLastRecordDamaged(positions, files)
   const end = lastRecordAt + int32At(head, 0)
@@ -80,8 +80,8 @@ export function fitsLog(positions: Positions, files: FileSequence): boolean {
 }
 
 /**
- * Whether the last record, or the data after it, is damaged rather than from another log: there are
- * whole records up to it, and none in its place.
+ * Whether the checkpoint's last record, or the data after it, is damaged rather than from another log: valid records
+ * lead up to it, and none is in its place.
  */
 function isLastRecordDamaged({ dispatched, lastRecordAt }: Positions, files: FileSequence): boolean {
   const from = lastRecordAt + validRecordSizeAt(files, lastRecordAt)

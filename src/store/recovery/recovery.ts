@@ -53,13 +53,13 @@ export interface RecoveryParts {
   readonly index: IndexService | undefined
   readonly tagsCode: TagsCode
   readonly onMark: ProducerMarkListener
-  /** The store's saved positions, if they are readable and fit the log. */
+  /** The positions of the last checkpoint, if they are readable and fit the log. */
   readonly positions: Positions | undefined
-  /** Whether the saved positions are outdated: the saved queue ends show records after them. */
+  /** Whether the checkpoint positions are outdated, because the saved queue ends show later records. */
   readonly arePositionsOld: boolean
   /** End of the log at the deletion of each deleted topic. */
   readonly deletedTopics: ReadonlyMap<string, number>
-  /** End of the log according to the last process, even if its positions do not fit the log. */
+  /** End of the log according to the last checkpoint, even if that checkpoint does not fit the log. */
   readonly savedEnd: number
   /** End of missing log files that only the queue entries reveal, and that other replicas may have; otherwise 0. */
   readonly missingEnd: number
@@ -69,10 +69,10 @@ export interface RecoveryParts {
   readonly wasSynced: boolean
   /** Whether a power loss may have torn the last writes. */
   readonly mayBeTorn: boolean
-  /** Reports a failed datasync of the last process: the device may lack data that the files seem to have. */
+  /** Marker file for a failed datasync of the last process: the disk may lack data that the files seem to have. */
   readonly mark: SyncFailureMark
   readonly copy: UnsavedCopy
-  /** Forces a rebuild of the queues from the whole log, which also keeps whole records after a torn one. */
+  /** Forces a rebuild of the queues from the whole log. A rebuild also keeps valid records after a torn one. */
   readonly isRebuild: boolean
   /** Log offset at which recovery must truncate the log, if any. */
   readonly endsAt: number | undefined
@@ -82,7 +82,7 @@ export interface RecoveryParts {
   readonly misplaced: ReadonlySet<number>
   /** Called for each record whose header is clearly damaged, because it claims a wrong queue or queue offset. */
   readonly onDisputed: (record: Range) => void
-  /** Called by a rebuild with all damaged parts of the log. */
+  /** Called by a rebuild with all damaged log ranges, to save them as known and accepted damage. */
   readonly settle: (places: readonly DamagedPlace[]) => void
   /** Folder for copies of data that is cut off. */
   readonly cutDir: string
@@ -102,11 +102,11 @@ export interface RecoveryParts {
 interface Scan {
   readonly from: number
   readonly walk: LogWalk
-  /** Whether the walk has ended at the end of the committed part. */
+  /** Whether the log scan stopped because it reached the end of what the Raft group has committed. */
   readonly isAtLimit: boolean
   readonly redo: Redispatch
   readonly gaps: readonly LogGap[]
-  /** Number of gaps that are valid-looking records with a wrong queue or queue offset. */
+  /** Number of skipped ranges that are valid-looking records with a wrong queue or queue offset. */
   readonly strayCount: number
 }
 
@@ -132,7 +132,7 @@ export function* recover(parts: RecoveryParts): Steps<RecoveryReport> {
   let scan = parts.areQueuesMissing || parts.isRebuild ? undefined : yield* dispatchFrom(parts, from, limit)
   const wereQueuesRebuilt = scan === undefined
   if (!scan) {
-    // Queues keep the entries that match the log, because the log no longer has the offsets of expired messages.
+    // Report the rebuild, but keep entries that match the log: only they have the offsets of expired messages.
     parts.onQueuesLost()
     scan = (yield* dispatchFrom(parts, log.files.firstOffset, limit)) as Scan
   }
@@ -175,7 +175,7 @@ function scanLimitOf({ committedEnd = Number.POSITIVE_INFINITY }: RecoveryParts,
   return Math.max(committedEnd, from)
 }
 
-/** Offset that the log must reach. A Raft member keeps the space of all committed messages, which others can repair. */
+/** Minimum end of the log. For a Raft member it includes all committed messages, since others can repair them. */
 function knownEndOf({ committedEnd = 0, damage, log, missingEnd }: RecoveryParts): number {
   return Math.max(damage.hasReplicas() && log.files.has(committedEnd - 1) ? committedEnd : 0, missingEnd)
 }
@@ -249,7 +249,7 @@ function backUpDamagedRange(parts: RecoveryParts, { from, end, reason }: LogGap)
   parts.logger.error({ from, end, reason, copiedTo }, 'skipped a damaged part of the log')
 }
 
-/** Ends the log where the walk ended. */
+/** Truncates the log where the scan found its last valid record, and reports what was removed. */
 function* endLog(parts: RecoveryParts, { gaps, isAtLimit, walk }: Scan): Steps<CutReport | undefined> {
   const { log, queues, logger } = parts
   const { files } = log
@@ -268,7 +268,7 @@ function* endLog(parts: RecoveryParts, { gaps, isAtLimit, walk }: Scan): Steps<C
     if (files.has(end)) files.datasyncSync(files.startOf(end))
   }
   log.open(end, end)
-  // Only needed after a cut or gaps. Otherwise the scan has indexed everything, and this would reread the last file.
+  // Index the log again only after a truncation or damage. Otherwise the scan has already indexed everything.
   if (parts.index && (parts.index.cutAfter(end) || gaps.length > 0)) yield* indexUpTo(parts, parts.index, end)
   if (cut || parts.endsAt !== undefined) {
     // Truncate every queue now. RocketMQ would accept stale entries once the log has grown past their offsets.
@@ -300,7 +300,7 @@ function* indexUpTo(parts: RecoveryParts, index: IndexService, end: number): Ste
   const redo = new Redispatch(parts)
   const rule = skipAllGaps(end, (gap) => {
     const { damage } = parts
-    // Skip known lost ranges: a lost record can extend into an intact block, and a master would repair it forever.
+    // Request no repair of a range known to be lost: it can reach into an intact block, and would repeat forever.
     if (gap.end <= indexedEnd || !damage.hasReplicas() || damage.lost.overlaps(gap.from, gap.end)) return
     damage.add(gap)
     // Make the repair mandatory, because only a mandatory repair indexes the repaired records.

@@ -22,9 +22,8 @@ export const CHECKPOINT_FILE = new StoreFile('checkpoint', {
 })
 
 /**
- * Writes RocketMQ's `checkpoint` file, in case a RocketMQ broker opens this store: after a crash,
- * it begins at a file whose first message is older than these times. TernMQ's own recovery does not
- * read the file (R3).
+ * Writes RocketMQ's `checkpoint` file, in case a RocketMQ broker opens this store: after a crash, it begins at a file
+ * whose first message is older than these times. TernMQ's own recovery does not read the file.
  */
 export function writeCheckpoint(disk: Disk, path: string, times: CheckpointTimes): void {
   const bytes = Buffer.alloc(CHECKPOINT_BYTES)

@@ -13,7 +13,7 @@ interface Parts {
   readonly segments: Segments
 }
 
-/** Extends each queue that has lost entries to the end of its last run. Otherwise the run would hide new messages. */
+/** Extends each queue that has lost entries to its end in segments, so that new messages do not reuse offsets. */
 export function* restoreSealedEnds({ damage, log, queues, segments }: Parts): Steps {
   for (const runs of segments.queues()) {
     const { end, lastPosition, queueId, segment, topic } = runs.at(-1) as Run

@@ -29,7 +29,7 @@ interface Store {
   readonly segments: Segments
 }
 
-/** Writes a manifest for the segments that are left, and opens them. The queues must be recovered. */
+/** Rebuilds the manifest from the segment files that are left, and opens them. Call it after queue recovery. */
 export function* salvagingSegments(host: Host, store: Store): Steps {
   const handles = new HandlePool(host.disk)
   try {
@@ -67,7 +67,7 @@ function* replacingManifest({ disk, log }: Host, store: Store, folder: SegmentFo
 
 /** Builds a manifest from the segments in `add`, which ascend by `logEnd`, so that newer runs replace older ones. */
 function* manifestOf(add: readonly Segment[], { log, queues }: Store): Steps<Manifest> {
-  // A run may predate a forgotten deletion of its topic, so cut it where the queue's records in the log begin.
+  // Cut each run where its queue's records in the log begin, because the run may be of an older, deleted topic.
   const beforeLog = (run: Run): Run[] =>
     orIfUnreadable([run], () => {
       const queue = queues.existing(run.topic, run.queueId)

@@ -16,9 +16,9 @@ export function startGapRule(
     readonly wasCleanStop: boolean
     /** Whether the saved positions are outdated: other files show records after them. */
     readonly arePositionsOld: boolean
-    /** The log was durable up to here, even if the positions are older. */
+    /** Log offset up to which the log is known to have been durable, even if the last checkpoint is older. */
     readonly knownEnd?: number
-    /** Whether a power loss may have torn records, so that whole ones after them are dropped too. */
+    /** Whether a power loss may have torn records. The log then ends at a torn one, even if valid ones follow. */
     readonly mayBeTorn: boolean
   },
   from: number,
@@ -36,7 +36,7 @@ export function startGapRule(
       return dataEnd
     },
     onBad: (offset) => {
-      // A clean stop leaves only zeros after the saved positions. Other data there means that they are outdated.
+      // A clean stop leaves only zeros after the checkpoint, so other data there means the checkpoint is outdated.
       if (offset >= durableEnd) isEndKnown = false
     },
     passes: (gap) => {

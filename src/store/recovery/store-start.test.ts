@@ -97,6 +97,6 @@ it('needs the repair of a damaged record that a rebuilt index lacks', async () =
     const { store } = new TestStore(testHost(disk))
     store.damage.hasReplicas = () => true
     store.open()
-    assert.equal(store.damage.isNeeded, isIndexLost)
+    assert.equal(store.damage.isRepairRequired, isIndexLost)
   }
 })

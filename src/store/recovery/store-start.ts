@@ -85,11 +85,11 @@ export class StoreStart {
     const missingEnd = this.#missingEnd(lostLog)
     const noted = this.#loadLog(wasCleanStop, lostLog, features)
     const writtenEnd = this.#writtenEnd(noted, mayBeTorn)
-    const positions = this.#lacksEnd(noted) ? noted : checkpointer.validPositions(noted)
+    const positions = this.#isLogEndDamaged(noted) ? noted : checkpointer.validPositions(noted)
     checkpointer.checkpointedOffset = positions?.dispatched ?? 0
     yield* this.#parts.checksums.checkRanges(settings.committedRanges)
     yield
-    // Also look for RocketMQ's batch queues if the positions are 0, which an interrupted rebuild leaves behind.
+    // Look for RocketMQ's batch queues if there is no checkpoint, or one at 0 from an interrupted rebuild.
     const foreign = positions?.dispatched || log.files.isEmpty ? [] : foreignBatchQueues(disk, rootDir)
     queues.hasBatches ||= foreign.length > 0
     const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions, foreign.length > 0)
@@ -116,7 +116,7 @@ export class StoreStart {
       isRebuild: settings.isRebuild ?? false,
       committedEnd: settings.committedEnd,
       misplaced: settings.misplaced ?? NONE_MISPLACED,
-      onDisputed: (record) => this.#awaitRepair(record),
+      onDisputed: (record) => this.#requestRepair(record),
       settle: (places) => places.length > 0 && SETTLED_DAMAGE_FILE.in(disk, rootDir).replaceSync(places),
       confirm: (end, last) => {
         pipeline.confirmedEnd = end
@@ -140,15 +140,13 @@ export class StoreStart {
     return report
   }
 
-  /**
-   * Requests repair of a record with a suspect header, lest it get new checksums after a power loss dropped the old.
-   */
-  #awaitRepair(record: Range): void {
+  /** Requests the repair of a record with a suspect header, so that it does not get new checksums as if intact. */
+  #requestRepair(record: Range): void {
     const { checksums, damage } = this.#parts
     if (damage.hasReplicas() && !checksums.isProven(record)) damage.markSuspect(record)
   }
 
-  /** Called once wrongly deleted topics have queues again. Their deleted segment records must come from a replica. */
+  /** Called once wrongly deleted topics are rebuilt. Their records in segments must still be copied from a replica. */
   #finishTopicRestore(usedFeatures: readonly string[]): void {
     const { damage } = this.#parts
     if (damage.undeleted.length === 0) return
@@ -193,7 +191,7 @@ export class StoreStart {
     )
   }
 
-  /** Writes the current boot marker to the `abort` file, unless the next start must still detect the power loss. */
+  /** Writes the current boot id to the `abort` file, unless the next start must still detect an earlier power loss. */
   #renewBootMark(): void {
     const { abort, damage, host, settings } = this.#parts
     if (damage.startsWithOpenEnd && !damage.isSaved) return
@@ -214,8 +212,7 @@ export class StoreStart {
   #loadQueueEnds(positions: Positions): void {
     const { checkpointer, host, log } = this.#parts
     checkpointer.queueEnds.load(host.log, checkpointer.inventory)
-    // An older release saves queue ends only at a clean stop, so an expired end may belong to a topic that it has
-    // deleted and forgotten.
+    // Drop the expired queue ends that an older release saved: they may be of a topic that it has since deleted.
     if (isOfOlderRelease(positions)) checkpointer.queueEnds.forgetBefore(log.minOffset)
   }
 
@@ -224,7 +221,7 @@ export class StoreStart {
     return lostLog && !this.#parts.settings.acceptsLostLog ? lostLog.end : 0
   }
 
-  #lacksEnd(noted: Positions | undefined): boolean {
+  #isLogEndDamaged(noted: Positions | undefined): boolean {
     const { damage, log } = this.#parts
     const end = noted?.dispatched ?? 0
     return log.files.has(end - 1) && damage.overlaps(end - 1, end)
@@ -238,7 +235,7 @@ export class StoreStart {
     return !first || first.physicalOffset > saved.lastRecordAt
   }
 
-  /** Whether this is a master or slave that must find the end of its log in its own files. */
+  /** Whether this is a master or slave, which has no Raft commit offset to show where its log ends. */
   get #mustFindLogEnd(): boolean {
     const { damage, log, settings } = this.#parts
     const isEndGiven = settings.endsAt !== undefined || settings.committedEnd !== undefined
@@ -253,12 +250,12 @@ export class StoreStart {
     return this.#parts.logGuard.checksummedEnd()
   }
 
-  /** Whether the positions are lost or old, and the saved ends of queues show that the log was longer. */
+  /** Whether the checkpoint is lost or outdated, and the saved queue ends show that the log was once longer. */
   #wasLogLonger({ end, wasCleanStop }: RecoveryReport, noted: Positions | undefined): boolean {
     const { checkpointer, host, settings } = this.#parts
     if (!this.#mustFindLogEnd) return false
     if (noted) return wasCleanStop && noted.dispatched < end && checkpointer.queueEnds.reaches(end)
-    // Load the saved queue ends separately, because without positions the queues have not loaded them.
+    // Load the saved queue ends here, because the queues load them only if there is a valid checkpoint.
     const ends = new QueueEnds(host.disk, QUEUE_ENDS_FILE.pathIn(settings.rootDir))
     ends.load(host.log, checkpointer.inventory)
     return ends.reaches(end)
@@ -269,7 +266,7 @@ export class StoreStart {
     const { damage } = this.#parts
     damage.trim()
     if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
-    // A clean stop leaves no torn record. So a cut after one means that the log end and its positions were lost.
+    // A clean stop leaves no torn record, so a truncation after one means that the end of the log was lost.
     const isShort = (wasCleanStop && cut) || wasLonger
     if (damage.startsWithOpenEnd || (isShort && this.isFetching)) {
       damage.isEndOpen = true
@@ -305,9 +302,9 @@ export class StoreStart {
           repairsFrom,
         )
       else holes.load(repairsFrom, settings.acceptsHole || settings.acceptsLostLog)
-      if (!damage.isEndOpen && !this.#lacksEnd(noted)) logGuard.checkQueues(noted)
+      if (!damage.isEndOpen && !this.#isLogEndDamaged(noted)) logGuard.checkQueues(noted)
     } catch (error) {
-      // The log is rejected unchanged, so the next start must still see that the last stop was clean.
+      // Remove the new `abort` file: this start has changed nothing, so the next one must still see a clean stop.
       if (wasCleanStop) abort.remove()
       throw error
     }

@@ -5,10 +5,10 @@ import { TRACE_QUEUE } from '../damage/record-traces.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { SortJob } from './file-sorter.ts'
 
-/** Traces are scanned for dead ones once their total size exceeds this fraction of a log file. */
+/** Traces (bodiless record copies) are scanned for obsolete ones once they total this fraction of a log file. */
 const SCAN_THRESHOLD_FRACTION = 1 / 8
 
-/** Fraction of dead bytes from which on a segment is rewritten. */
+/** Fraction of obsolete bytes from which on a segment is rewritten. */
 const DEAD_SHARE_MIN = 1 / 4
 
 /** Maximum fraction of time spent on scanning traces. */
@@ -16,7 +16,7 @@ const SCAN_TIME_FRACTION = 1 / 50
 
 const tracedRecord = new RecordScan()
 
-/** A `lasting` trace lives until its log file expires. A `passing` one can die earlier, as that of a deduplication key. */
+/** How long a trace (bodiless record copy) is needed: `lasting` until its log file expires, `passing` for less. */
 export function traceLifetimeOf(
   { retentionRules, rules }: SortJob,
   trace: RecordScan,
@@ -29,13 +29,13 @@ export function traceLifetimeOf(
   return retentionRules.isTraced(tracedRecord, isKept) ? 'passing' : 'dead'
 }
 
-/** Finds the segments with many dead traces. */
+/** Finds the segments with many obsolete traces (bodiless record copies that recovery no longer needs). */
 export class DeadTraces {
-  /** Runs that need no further scan, because too few of their traces can die before their log file expires. */
+  /** Runs that need no further scan, because few of their traces become obsolete before their log file expires. */
   readonly #longLivedRuns = new WeakSet<Run>()
   #pausedUntilMs = 0
 
-  /** The trace runs that `find` should scan now. */
+  /** Returns the runs of traces that are due to be scanned for obsolete ones. */
   runsToScan({ host, store }: Pick<SortJob, 'host' | 'store'>): Run[] {
     if (host.clock.monoMs() < this.#pausedUntilMs) return []
     const runs = store.segments.runsOf(TRACE_QUEUE).filter((run) => !this.#longLivedRuns.has(run))
@@ -44,7 +44,7 @@ export class DeadTraces {
   }
 
   /**
-   * Returns the segments with many dead traces, with their live bytes. Call it in `Segments.exclusive`.
+   * Returns the segments with many obsolete traces, with their live bytes. Call it in `Segments.exclusive`.
    * @throws the disk's error, AwaitsRepair
    */
   async find(job: SortJob): Promise<Map<Segment, number>> {

@@ -13,7 +13,7 @@ import {
   usedRatioOf,
 } from './retention-plan.ts'
 
-const INTERVAL_MS = 1000
+const CHECK_INTERVAL_MS = 1000
 
 /** The disk is checked early when the log has grown by this fraction of the free space. */
 const EARLY_CHECK_GROWTH_FRACTION = 1 / 16
@@ -26,29 +26,29 @@ const RESERVE_BYTES_MAX = 4 * 1024 * 1024
 const RESERVE_DIVISOR = 256
 const PAGE_BYTES = 4096
 
-/** Maximum size of the reserve for a start. It takes at most half of the free space. */
+/** Maximum disk space reserved so that the broker can start on a full disk; at most half of the free space. */
 const START_RESERVE_BYTES_MAX = 64 * 1024
 
 /** Maximum space that is preallocated for consumer offsets, and again in the log for acknowledgements. */
 const PREALLOCATED_BYTES_MAX = 1024 * 1024
 const PREALLOCATED_PAGES_MIN = 4
 
-/** The last this many preallocated log bytes are kept for the records that are already in flight. */
+/** This many of the preallocated log bytes are set aside for records that are already in flight. */
 const PREALLOCATED_BYTES_MIN = 64 * 1024
 
-/** With less free space, the log preallocates before each write: another program can use this much between checks. */
+/** Below this free space, the log preallocates before each write, as other programs could take the rest at once. */
 const LOW_SPACE_BYTES = 1024 * 1024 * 1024
 
 /** Free space needed to accept small urgent records (`hasSomeSpace`). The rest is left to tables and checkpoints. */
 const SMALL_RECORDS_FREE_BYTES_MIN = 128 * 1024
 
 /**
- * Free space that each step of delivering a due timer message must leave: some log files, or a fraction of the space
- * above the usage limit if that is less. `timer` leaves more, so that it cannot block `routing`.
+ * Free space that each step of delivering a due timer message must leave: a number of log files, or a fraction of the
+ * space above the usage limit if that is less. The first step leaves more, so that it cannot block the second.
  */
 const FREE_SPACE_BY_STEP = { timer: { files: 2, part: 1 / 3 }, routing: { files: 1, part: 1 / 4 } } as const
 
-export type DueStep = keyof typeof FREE_SPACE_BY_STEP
+export type TimerDeliveryStep = keyof typeof FREE_SPACE_BY_STEP
 
 /** Checks every second whether the store's disks have free space, and reserves some for metadata. */
 export class DiskWatch {
@@ -56,7 +56,7 @@ export class DiskWatch {
   readonly #host: Host
   readonly #settings: StoreSettings
   readonly #gate: DiskGate
-  readonly #reserve: ReserveFile
+  readonly #metadataReserve: ReserveFile
   readonly #startReserve: ReserveFile
   readonly #log: CommitLog
   readonly #onChange: () => void
@@ -94,7 +94,7 @@ export class DiskWatch {
     this.#host = parts.host
     this.#settings = parts.settings
     this.#gate = new DiskGate(retention)
-    this.#reserve = new ReserveFile(parts.host.disk, RESERVE_FILE.pathIn(rootDir))
+    this.#metadataReserve = new ReserveFile(parts.host.disk, RESERVE_FILE.pathIn(rootDir))
     this.#startReserve = startReserveOf(parts.host.disk, rootDir)
     this.journalReserve = new ReserveFile(parts.host.disk, JOURNAL_RESERVE_FILE.pathIn(rootDir))
     this.#shouldPreallocate = parts.ownsBlocks
@@ -114,12 +114,12 @@ export class DiskWatch {
     return this.#gate.isOnlyAboveLimit && (this.#filesRefusal ?? this.#growthRefusal) === undefined
   }
 
-  /** Whether a write has lacked space, or would. */
+  /** Whether a write has failed for lack of disk space, or would fail now. */
   get isOutOfSpace(): boolean {
     return this.#gate.refusal !== undefined && !this.#gate.isOnlyAboveLimit
   }
 
-  /** `refusal`, with advice if its reason is a full disk. */
+  /** Why messages are rejected, with advice for the operator if the reason is a full disk. */
   refusalWith(source: { readonly advice: string }): string | undefined {
     return this.#gate.refusal === undefined ? this.refusal : this.#gate.refusal + source.advice
   }
@@ -136,8 +136,8 @@ export class DiskWatch {
   }
 
   /**
-   * Whether messages are rejected, but consumers may use the space above the usage limit. They must leave enough to
-   * free a log file: its size, or half of that space if that is less.
+   * Whether new messages are rejected, but acknowledgements and retries may use the space above the usage limit. They
+   * must leave enough to free a log file: its size, or half of that space if that is less.
    */
   get hasSpareSpace(): boolean {
     return (
@@ -169,11 +169,11 @@ export class DiskWatch {
   }
 
   /** Whether messages are rejected, but this step of timer delivery may use the space above the usage limit. */
-  hasSpaceFor(step: DueStep): boolean {
+  hasSpaceFor(step: TimerDeliveryStep): boolean {
     const { files, part } = FREE_SPACE_BY_STEP[step]
     const { fileBytes, fileCount } = this.#log.files
     const bytesMin = Math.min(files * fileBytes, part * this.#aboveLimitBytes)
-    // Leave space for sorting, because the copies can only be freed after all older log files are sorted.
+    // Leave space for writing segments, because these copies can be freed only after all older log files are.
     const sortBytes = fileCount > 1 ? (1 + part) * fileBytes : 0
     return this.isOnlyAboveLimit && this.#estimatedFreeBytes > Math.max(bytesMin, sortBytes)
   }
@@ -195,7 +195,7 @@ export class DiskWatch {
     if (this.#freeForStart()) this.#tryToReserve(() => this.#keepStartReserve(0))
   }
 
-  /** Frees the rest of the start reserve if the disk is full, for the small files that the start must write. */
+  /** On a full disk, frees the rest of the space reserved for start-up, for the small files that a start writes. */
   finishRecovery(): void {
     this.#freeForStart()
   }
@@ -210,7 +210,7 @@ export class DiskWatch {
 
   start(): void {
     this.#check()
-    // Reserve now, because the disk can fill before the first check. On a full disk, this start still needs the space.
+    // Reserve the space for the next start now, because the disk can fill before the first periodic check.
     this.#tryToReserve(() => this.#keepStartReserve(FREE_BYTES_MIN))
     this.#scheduleCheck()
   }
@@ -231,7 +231,7 @@ export class DiskWatch {
   }
 
   /**
-   * With little free space, replaces the blocks for acknowledgements before messages use them up.
+   * If free space is low, preallocates log blocks again, so that acknowledgements fit even when the disk fills.
    * @throws the disk's error
    */
   beforeWrite(): void {
@@ -249,12 +249,12 @@ export class DiskWatch {
     this.#tryToReserve(() => this.#allocateLog())
   }
 
-  /** Called when a file or folder could not be accessed. The next check finds out whether any can be opened. */
+  /** Called when a file could not be opened. The next check tests whether the process is out of file descriptors. */
   accessFailed(error: unknown): void {
     if (isOutOfFiles(error)) this.#mayBeOutOfFiles = true
   }
 
-  /** Called when the next file of the log could not be created. The next check reports the result. */
+  /** Called when the next log file could not be created. The next periodic check tests whether the log can grow. */
   extendFailed(): void {
     this.#mayBeUnableToGrow = true
   }
@@ -271,7 +271,7 @@ export class DiskWatch {
   }
 
   #scheduleCheck(): void {
-    this.#timer = this.#host.clock.after(INTERVAL_MS, () => {
+    this.#timer = this.#host.clock.after(CHECK_INTERVAL_MS, () => {
       this.#check()
       this.#keepReserves()
       this.#onMeasured?.(this.#freeBytes, this.#gate.refusal !== undefined)
@@ -281,12 +281,12 @@ export class DiskWatch {
 
   #check(): void {
     this.#checkedEnd = this.#log.writtenEnd
-    if (this.#mayBeOutOfFiles) this.#checkFiles()
+    if (this.#mayBeOutOfFiles) this.#checkOpenFileLimit()
     try {
-      const space = this.#measure()
+      const space = this.#measureSpace()
       this.#freeBytes = space.freeBytes
       this.#totalBytes = space.totalBytes
-      const missingBytes = this.#reserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
+      const missingBytes = this.#metadataReserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
       this.#gate.updateFromSpace(space, FREE_BYTES_MIN + missingBytes, this.#sortBytes?.())
       if (space.freeBytes < FREE_BYTES_MIN) this.#refuse(space.dir)
       if (this.#mayBeUnableToGrow && this.#gate.refusal === undefined) {
@@ -296,10 +296,10 @@ export class DiskWatch {
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not measure the free space of the disk')
     }
-    this.#report()
+    this.#reportRefusalChange()
   }
 
-  #checkFiles(): void {
+  #checkOpenFileLimit(): void {
     try {
       this.#host.disk.listSync(this.#settings.rootDir)
       this.#mayBeOutOfFiles = false
@@ -316,7 +316,7 @@ export class DiskWatch {
 
   #refuseIfFull(): void {
     try {
-      const { dir, freeBytes } = this.#measure()
+      const { dir, freeBytes } = this.#measureSpace()
       if (freeBytes < FREE_BYTES_MIN) this.#refuse(dir)
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not measure the free space of the disk')
@@ -325,8 +325,8 @@ export class DiskWatch {
 
   #refuse(dir: string): void {
     this.#gate.refused(dir)
-    this.#release(this.#reserve)
-    this.#report()
+    this.#release(this.#metadataReserve)
+    this.#reportRefusalChange()
   }
 
   #release(reserve: ReserveFile): void {
@@ -338,7 +338,7 @@ export class DiskWatch {
   }
 
   /** Logs when a refusal begins or ends, and calls `onChange` each time. */
-  #report(): void {
+  #reportRefusalChange(): void {
     const { refusal } = this
     const before = this.#loggedRefusal
     this.#loggedRefusal = refusal
@@ -354,8 +354,8 @@ export class DiskWatch {
 
   #keepReserves(): void {
     this.#tryToReserve(() => {
-      if (this.refusal === undefined && this.#reserve.sizeBytes === 0)
-        this.#reserve.allocate(reserveBytesOf(this.#measure()))
+      if (this.refusal === undefined && this.#metadataReserve.sizeBytes === 0)
+        this.#metadataReserve.allocate(reserveBytesOf(this.#measureSpace()))
       this.#keepStartReserve(0)
       this.#growReserve(this.journalReserve, this.#preallocationBytes, SMALL_RECORDS_FREE_BYTES_MIN)
       this.#allocateLog(Math.min(this.#preallocationBytes, Math.floor(this.#freeBytes / 2)))
@@ -404,7 +404,7 @@ export class DiskWatch {
    * writing to takes precedence.
    * @throws the disk's error
    */
-  #measure(): FolderSpace {
+  #measureSpace(): FolderSpace {
     const { disk } = this.#host
     const [store, log] = [spaceOf(disk, this.#settings.rootDir), logSpaceOf(disk, this.#settings)]
     const fuller = usedRatioOf(log) > usedRatioOf(store) ? log : store

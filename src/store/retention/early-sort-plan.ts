@@ -3,13 +3,13 @@ import type { RetentionSettings } from '../store-settings.ts'
 import { pressureOf } from './reclaim-plan.ts'
 import { FREE_BYTES_MIN } from './retention-plan.ts'
 
-/** The newest log file is ended when free space falls below this multiple of its size: sends go on during the sort. */
-const END_FILE_FACTOR = 3
+/** The log rolls over early when free space falls below this multiple of its newest file, which can then be freed. */
+const EARLY_ROLL_FACTOR = 3
 
-/** While messages are refused, the newest log file is ended early if it holds this fraction of the disk. */
-const END_FILE_DISK_FRACTION = 1 / 200
+/** While messages are refused, the log rolls over early if its newest file holds this fraction of the disk. */
+const EARLY_ROLL_DISK_FRACTION = 1 / 200
 
-/** Space for the checkpoint and the manifest that a sort writes. */
+/** Minimum disk space for moving a log file into segments, which also writes a checkpoint and a manifest. */
 const SORT_BYTES_MIN = 128 * 1024
 
 export interface LogState {
@@ -18,7 +18,7 @@ export interface LogState {
   readonly fileCount: number
   /** Total size of the records in the newest log file. */
   readonly newestBytes: number
-  /** Total size of the known dead records in the newest log file. */
+  /** Total size of the records in the newest log file that are known to be no longer needed. */
   readonly deadBytes: number
   readonly isRefusing: boolean
 }
@@ -37,10 +37,10 @@ export function planEarlySort(
   const spareBytes = totalBytes * (1 - settings.warningRatio)
   const isTight = spareBytes < 2 * fileBytes && pressureOf(space, fileBytes, settings) !== 'none'
   const sorts = isTight && settings.freesDeletedTopics !== false
-  const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < END_FILE_FACTOR * newestBytes
-  const isDue = newestBytes > END_FILE_DISK_FRACTION * totalBytes && (isLastChance || isRefusing)
-  // Preallocated blocks for acknowledgements stay in the ended file, so end it only if there is room to sort it.
+  const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < EARLY_ROLL_FACTOR * newestBytes
+  const isDue = newestBytes > EARLY_ROLL_DISK_FRACTION * totalBytes && (isLastChance || isRefusing)
+  // Roll over only if there is room to sort the file, because the blocks preallocated for acks stay in it.
   const keptBytes = Math.max(newestBytes - deadBytes, 0)
-  const bytesMin = Math.min(2 * FREE_BYTES_MIN, SORT_BYTES_MIN + END_FILE_FACTOR * keptBytes)
+  const bytesMin = Math.min(2 * FREE_BYTES_MIN, SORT_BYTES_MIN + EARLY_ROLL_FACTOR * keptBytes)
   return { sorts, endsFile: isDue && fileCount === 1 && freeBytes > bytesMin }
 }

@@ -32,7 +32,7 @@ export interface WrittenFile {
 export class FileAges {
   /** The clock state that must be saved for the next start. */
   note: SavedClockState | undefined
-  /** Time before the start that is not counted, because the clock may be wrong. */
+  /** Elapsed time before the start that does not count toward the files' ages, because the clock may be wrong. */
   doubtedMs = 0
   readonly #bootId: string | undefined
   /** The log files seen in the last call, by start offset. `writtenMs` is monotonic time. */
@@ -40,7 +40,7 @@ export class FileAges {
   /** After a reboot: the files at that time, the downtime by the wall clock, and how much of it is a clock error. */
   #reboot: { readonly files: { writtenMs: number }[]; readonly offMs: number; wrongMs: number } | undefined
 
-  /** @param bootId identifies the current boot of the machine */
+  /** @param bootId identifies the current boot of the machine, to tell a restart from a reboot */
   constructor(bootId?: string, note?: SavedClockState) {
     this.#bootId = bootId
     this.note = note
@@ -124,11 +124,11 @@ export class FileAges {
 
 /** Periods without writes, newest first: after the newest file, then between two files. */
 class IdlePeriods {
-  /** Length of the newest period if it is not credible, otherwise 0. */
+  /** Length of the newest period without writes if it is too long to be credible, otherwise 0. */
   doubtedMs: number | undefined
   /**
-   * How far the clock was set forward since these periods began. It is unknown in which of them, so
-   * the newest ones are shortened.
+   * How far the clock was set forward at an unknown point in these idle periods. It is subtracted from the newest
+   * periods.
    */
   #setForwardMs: number
   #credibleMs: number

@@ -25,11 +25,11 @@ import type { StoreSettings } from '../store-settings.ts'
 import { ReadAhead, STEP_BYTES } from './read-ahead.ts'
 import { type RetentionRules, type RetentionSnapshot, TIERED_CLASS } from './retention-rules.ts'
 
-/** Maximum retention classes per sort, as each needs a write buffer. Further protected topics share one class. */
+/** Maximum groups of topics with similar retention per sort, as each needs a write buffer. The rest share one. */
 const RETENTION_CLASSES_MAX = 8
 const SHARED_CLASS = 'mixed'
 
-/** Segments for the bucket are this large, because each one costs requests and memory for its runs. */
+/** Size of the segments for the bucket. It is large, because each segment costs requests and memory. */
 const TIERED_FILE_BYTES = 256 * 1024 * 1024
 const STEPS_PER_SLICE = 8192
 /** Steps per time slice for a low-priority sort. Each slice takes about a quarter of a millisecond. */
@@ -58,30 +58,30 @@ export interface SortJob {
   readonly rules: RetentionSnapshot
   /** Whether the log file has expired, so that only topics with their own retention keep their records. */
   readonly isExpired: boolean
-  /** Whether to sort in small slices, so that sends hardly notice. Under heavy load the sort then falls behind. */
+  /** Whether to sort in small time slices, so that sends are hardly delayed. The sort may then fall behind. */
   readonly isGentle?: boolean
 }
 
 interface QueueState {
   /** Records from this queue offset on are dropped only because the log file expires. */
   readonly expiresFrom: number
-  /** Store time before which the topic's records expire; 0 if only its start offsets decide. */
+  /** Store time before which the topic's records expire; 0 if the topic's records do not expire by time here. */
   readonly expiryMs: number
-  /** First queue offset that is kept. Earlier records are dead. */
+  /** First queue offset that is kept. Earlier records are dropped. */
   readonly start: number
   readonly live: LiveOffsets | undefined
-  /** Next queue offset to process. Earlier records are dead, or already in segments. */
+  /** Next queue offset to process. Earlier records are dropped, or already in segments. */
   next: number
   /** The queue; undefined until its first live record is found. */
   queue: ConsumeQueue | undefined
   writer: SegmentWriter | undefined
-  /** Whether the queue has had an open transaction, so that all further records, with markers, are kept unchanged. */
+  /** Whether an open transaction was found in the queue. All later records, even markers, are then kept unchanged. */
   isUndecided: boolean
 }
 
 /** Reads the oldest log file once, and writes its live records into segments. An instance makes one pass. */
 export class FileSorter {
-  /** The damaged parts of the file that no replica has. */
+  /** The damaged ranges of the log file that no replica can repair. */
   readonly lost: LogGap[] = []
   /** The topics with records that are dropped only because the file expires. */
   readonly expiredTopics = new Set<string>()
@@ -122,7 +122,7 @@ export class FileSorter {
    * @throws MqError busy if the file must stay for now; the disk's error
    */
   async write(): Promise<Segment[]> {
-    await this.#walk()
+    await this.#sortAllRecords()
     for (const states of this.#topics.values()) {
       for (const { next, queue, writer } of states.values()) {
         if (queue) writer?.endRun(queue, next)
@@ -139,7 +139,7 @@ export class FileSorter {
     for (const writer of this.#writers.values()) await writer.abort()
   }
 
-  async #walk(): Promise<void> {
+  async #sortAllRecords(): Promise<void> {
     const { isExpired, retentionRules, store } = this.#job
     const tracedFrom = isExpired ? this.#end : store.segments.sealedEnd(TRACE_QUEUE)
     const file = new ReadAhead(store.log.files, this.#start)

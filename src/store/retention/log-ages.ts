@@ -21,7 +21,7 @@ interface State {
   readonly gaps: TimeGaps
 }
 
-/** Connects `FileAges` and `TimeGaps` with the clocks, and saves their state. */
+/** Computes the ages of log files and records so that a wrong clock expires nothing early, and saves that state. */
 export class LogAges {
   readonly #host: Host
   readonly #store: TimedStore
@@ -39,7 +39,7 @@ export class LogAges {
     return clock.monoMs() + (clock.sleptMs?.() ?? 0)
   }
 
-  /** Whether `TimeGaps` has found a gap in the store time that is not saved yet, and that a crash would lose. */
+  /** Whether a jump of the store time was found that is not saved yet, and that a crash would lose. */
   get hasNewGap(): boolean {
     return this.#state?.gaps.note.gaps.at(-1) !== this.#savedGaps?.gaps.at(-1)
   }
@@ -57,7 +57,7 @@ export class LogAges {
   timeBefore(ageMs: number): number {
     const { groupClock, time } = this.#store
     const limitMs = this.#updatedState().gaps.timeBefore(ageMs, time.nowMs(), groupClock.startedAheadMs > 0)
-    // Also ask the store clock, which knows the small clock jumps since the start.
+    // Use the store clock's result if it is earlier, because that clock also knows of small jumps since the start.
     return Math.min(limitMs, time.timeBefore(ageMs))
   }
 
@@ -99,7 +99,7 @@ export class LogAges {
     }
   }
 
-  /** Warns if time before the start was not counted because the clock may be wrong. Call after the first `of`. */
+  /** Warns if time before the start was not counted as age, because the clock may be wrong. Call it after `of`. */
   warnAboutClock(): void {
     const hours = Math.round((this.#state?.ages.doubtedMs ?? 0) / 3_600_000)
     if (hours === 0) return

@@ -8,12 +8,12 @@ import { CQ_ENTRY_BYTES } from '../consume-queue/queue-entry.ts'
 import { writeFully } from '../segments/file-writes.ts'
 import type { SortedStore } from './file-sorter.ts'
 
-/** Dead entries that all queues together may keep, as a fraction of a log file's size. Each may keep one page. */
+/** Total size of expired entries that queue files may keep, as a fraction of a log file; at least a page each. */
 const DEAD_ENTRIES_FRACTION = 1 / 4
 const PAGE_BYTES = 4096
 
-/** Maximum queue files packed per `run`. Each takes two syncs, and no log file is freed meanwhile. */
-const FILES_MAX = 256
+/** Maximum queue files compacted in one pass, because each takes two syncs and delays the freeing of log files. */
+const FILES_PER_PASS_MAX = 256
 
 const STEPS_PER_SLICE = 8192
 
@@ -24,8 +24,8 @@ const STEPS_PER_SLICE = 8192
 export class QueuePacker {
   readonly #host: Host
   readonly #store: SortedStore
-  /** The queues that were not examined since the log's start last moved, to `#logStart`. */
-  readonly #waiting = new Set<ConsumeQueue>()
+  /** The queues that were not checked for expired entries since the start of the log last moved. */
+  readonly #uncheckedQueues = new Set<ConsumeQueue>()
   #logStart = 0
   #deadSlotsMax = 0
 
@@ -34,22 +34,22 @@ export class QueuePacker {
     this.#store = store
   }
 
-  /** Packs the first files of the waiting queues. @throws the disk's error; the next call continues with the others */
+  /** Removes expired entries from the queues' first files. @throws the disk's error; the next call does the rest */
   async run(): Promise<void> {
     const slices = new WorkSlices(this.#host.clock, STEPS_PER_SLICE)
     if (this.#logStart !== this.#store.log.minOffset) this.#beginRound()
-    let left = FILES_MAX
-    for (const queue of [...this.#waiting]) {
+    let left = FILES_PER_PASS_MAX
+    for (const queue of [...this.#uncheckedQueues]) {
       if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (left === 0) return
-      this.#waiting.delete(queue)
+      this.#uncheckedQueues.delete(queue)
       let isDone = false
       try {
         const kept = this.#slotsToKeep(queue)
         if (kept) left--
         isDone = !kept || (await this.#pack(queue, kept, slices))
       } finally {
-        if (!isDone) this.#waiting.add(queue)
+        if (!isDone) this.#uncheckedQueues.add(queue)
       }
     }
   }
@@ -57,14 +57,12 @@ export class QueuePacker {
   #beginRound(): void {
     const { log, queues } = this.#store
     this.#logStart = log.minOffset
-    for (const queue of queues.open()) if (canPack(queue)) this.#waiting.add(queue)
-    const bytes = (log.files.fileBytes * DEAD_ENTRIES_FRACTION) / this.#waiting.size
+    for (const queue of queues.open()) if (canPack(queue)) this.#uncheckedQueues.add(queue)
+    const bytes = (log.files.fileBytes * DEAD_ENTRIES_FRACTION) / this.#uncheckedQueues.size
     this.#deadSlotsMax = Math.max(bytes, PAGE_BYTES) / CQ_ENTRY_BYTES
   }
 
-  /**
-   * The slots to keep if the first file is mostly dead. The last dead entry stays, to prove that no later one is lost.
-   */
+  /** The entries to keep if a queue's first file is mostly expired. One expired entry stays, to show none is lost. */
   #slotsToKeep(queue: ConsumeQueue): KeptSlots | undefined {
     const { entries, files } = queue
     if (!this.#store.isOpen || files.isEmpty || entries.hasUnwritten) return undefined
@@ -117,7 +115,7 @@ export class QueuePacker {
   }
 }
 
-/** Whether a queue is large enough to pack, and no delay queue: packed entries have no room for due times. */
+/** Whether a queue's file can be compacted: it is large enough, and not a delay queue, which needs its due times. */
 function canPack({ maxOffset, topic }: ConsumeQueue): boolean {
   return maxOffset * CQ_ENTRY_BYTES > PAGE_BYTES && topic !== SystemTopic.SCHEDULE
 }

@@ -3,9 +3,7 @@ import type { RetentionSettings } from '../store-settings.ts'
 import { reserveBytesOf } from './disk-watch.ts'
 import { FREE_BYTES_MIN } from './retention-plan.ts'
 
-/**
- * Disk pressure. `filling`: dead bytes are freed if that is cheap. `full`: messages would be deleted or refused next.
- */
+/** How full the disk is. `filling`: garbage is freed if that is cheap. `full`: messages will be deleted or refused. */
 export type DiskPressure = 'none' | 'filling' | 'full'
 
 /**
@@ -14,16 +12,16 @@ export type DiskPressure = 'none' | 'filling' | 'full'
  */
 const SORT_FACTOR = 1.5
 
-/** Like `SORT_FACTOR`, for rewriting segments. It is higher, because a rewrite writes records a third time. */
+/** Segments are rewritten when the store exceeds this multiple of its live bytes. High, as rewrites are costly. */
 const REWRITE_FACTOR = 2
 
-/** Dead bytes in the log that justify sorting, in log files, for each level of disk pressure. */
+/** Garbage in the log that justifies sorting it, as a fraction of a log file, for each level of disk pressure. */
 const DEAD_FILES_MIN = { none: 1 / 2, filling: 1 / 4, full: 1 / 16 } as const
 
 /** Fraction of dead bytes that justifies rewriting a segment, for each level of disk pressure. */
 const DEAD_SHARE_MIN = { none: 1 / 2, filling: 1 / 2, full: 1 / 16 } as const
 
-/** Live and dead record bytes in a segment or in the log. */
+/** Bytes of the records in a segment or in the log that are still needed (live), and no longer needed (dead). */
 export interface Usage {
   readonly liveBytes: number
   readonly deadBytes: number
@@ -35,11 +33,11 @@ export interface ReclaimState<Segment extends Usage> {
   readonly fileBytes: number
   /** Total size of the log, the key index entries, and all segment files. */
   readonly storeBytes: number
-  /** Size of the live messages. Traces do not count. */
+  /** Total size of the messages that are still needed, without the bodiless copies (traces) kept for recovery. */
   readonly liveBytes: number
   readonly log: Usage
   readonly segments: readonly Segment[]
-  /** Whether a full disk would lack the space to sort one log file, whose protected records must be kept. */
+  /** Whether a full disk would lack the space to move the still needed records of one log file into segments. */
   readonly isTight: boolean
 }
 

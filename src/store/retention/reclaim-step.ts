@@ -10,16 +10,16 @@ import { traceLifetimeOf } from './dead-traces.ts'
 import { FileSorter, type SortJob } from './file-sorter.ts'
 import type { SegmentSurvey } from './segment-survey.ts'
 
-/** The state on which one change of the segments is based. */
+/** The inputs of one step that frees space by changing segments. */
 export interface ReclaimContext extends SortJob {
-  /** The store's `expiredEnd` after the change. */
+  /** Log offset before which records with default retention count as expired after this step. */
   readonly expiredEnd: number
   readonly survey: SegmentSurvey
 }
 
 /**
- * One atomic change of the segments, which also drops all that the survey found dead. Use it in `Segments.exclusive`.
- * Each method throws MqError busy if the change must wait, or the disk's error.
+ * One atomic change of the segments, which also drops all runs that are no longer needed. Use it in
+ * `Segments.exclusive`. Each method throws MqError busy if the change must wait, or the disk's error.
  */
 export class ReclaimStep {
   readonly #context: ReclaimContext
@@ -72,11 +72,11 @@ export class ReclaimStep {
     })
     try {
       for (const [index, run] of runs.entries()) {
-        // Begin no explicit run for traces, so that a segment without live traces disappears.
+        // Do not keep an empty run for traces (bodiless record copies), so that a segment with only those can go.
         const mayVanish = run.topic === TRACE_TOPIC && runs.length === 1
         if (!mayVanish && !this.#canMergeWithPrevious(run, runs[index - 1]))
           writer.beginRun(run, run.from, run.note)
-        await this.#copy(run, writer, slices)
+        await this.#copyLiveRecords(run, writer, slices)
         writer.endRun(run, run.end)
       }
       if (!isWanted()) return []
@@ -96,8 +96,8 @@ export class ReclaimStep {
     await this.#replace(runs, segment, false)
   }
 
-  /** Replaces undecided runs of one segment and class, whose transactions have ended, by their committed records. */
-  async decide(segment: Segment, runs: readonly Run[]): Promise<void> {
+  /** Rewrites runs that had open transactions, which have ended since, with only their committed records. */
+  async resolveTransactions(segment: Segment, runs: readonly Run[]): Promise<void> {
     const { rules, store } = this.#context
     await this.#awaitRulesCommitted()
     // Sync the log first, so that a power loss cannot undo the transaction markers.
@@ -117,7 +117,7 @@ export class ReclaimStep {
     try {
       for (const run of runs) {
         writer.beginRun(run, run.from, decides ? '' : run.note)
-        await this.#copy(
+        await this.#copyLiveRecords(
           run,
           writer,
           slices,
@@ -139,7 +139,7 @@ export class ReclaimStep {
     if (old.some(({ isSuccessor, object }) => isSuccessor || object !== undefined)) await tier.replace(add)
   }
 
-  /** Whether two adjacent runs can be merged. Only if their records die individually; other runs expire as a whole. */
+  /** Whether two adjacent runs can be merged: only if their records are deleted one by one, not run by run. */
   #canMergeWithPrevious(run: Run, previous: Run | undefined): boolean {
     const { rules, store } = this.#context
     if (!previous || !rules.liveOf(run)) return false
@@ -147,8 +147,13 @@ export class ReclaimStep {
     return runs[runIndexFrom(runs, run.from) - 1] === previous
   }
 
-  /** Copies a run's live records. With `decided`, the run's queue, also drops markers and aborted records. */
-  async #copy(run: Run, writer: SegmentWriter, slices: WorkSlices, decided?: ConsumeQueue): Promise<void> {
+  /** Copies a run's live records. If `decided` (the run's queue) is given, drops markers and aborted records too. */
+  async #copyLiveRecords(
+    run: Run,
+    writer: SegmentWriter,
+    slices: WorkSlices,
+    decided?: ConsumeQueue,
+  ): Promise<void> {
     const live = this.#context.rules.liveOf(run)
     for await (const block of this.#context.store.segments.reads.records(run)) {
       for (const record of recordsIn(block)) {

@@ -25,14 +25,14 @@ import { surveySegments } from './segment-survey.ts'
 import { smallSegmentsOf } from './small-segments.ts'
 import { TierSpace } from './tier-space.ts'
 
-/** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
+/** How long the deletion of unexpired messages waits for garbage that cannot be freed yet. */
 const FORCED_DELETION_DELAY_MS = 60_000
 
-/** Maximum fraction of time for measuring an idle store, which is slow with many queues; and the longest pause. */
+/** Maximum fraction of time for measuring an idle store's live bytes, which is slow with many queues. */
 const MEASURING_TIME_FRACTION = 1 / 100
 const MEASURING_PAUSE_MS_MAX = 120_000
 
-/** Space for segments as a multiple of their records, if each is an empty message in a queue of its own. */
+/** Worst-case size of segments as a multiple of their records: empty messages, each in a queue of its own. */
 const SPACE_FACTOR_MAX = 6
 
 /** The parts of a store that reclaiming uses. */
@@ -59,7 +59,7 @@ export interface ExpiryResult {
   topics?: readonly string[]
 }
 
-/** Result of a reclaim step. `held`: dead bytes can be freed later. `growing`: once the newest log file is full. */
+/** Result of freeing space. `held`: more can be freed later. `growing`: more once the newest log file is full. */
 type ReclaimOutcome = 'freed' | 'held' | 'growing' | 'exhausted'
 
 /** Frees the space of dead records that share files with live ones (docs/internals/store.md#reclaiming-space). */
@@ -70,14 +70,14 @@ export class Reclaimer {
   liveLogBytes = 0
   deadLogBytes = 0
   readonly #parts: ReclaimerParts
-  /** Dead bytes that a rewrite has left in a segment, as in a partly deleted batch. Undefined until the next survey. */
+  /** Garbage that a rewrite could not remove from a segment, as in a partly deleted batch. Undefined until measured. */
   readonly #unreclaimableBytes = new WeakMap<Segment, number | undefined>()
-  /** Measured space for sorting the oldest log file, by `isExpired`. Valid while the `state` string is unchanged. */
+  /** Cached disk space needed to sort the oldest log file, keyed by whether it has expired. Valid for one `state`. */
   readonly #measuredSortBytes = new Map<boolean, { readonly state: string; readonly bytes: number }>()
   readonly #traces = new DeadTraces()
   readonly #tierSpace: TierSpace
   #liveBytes = 0
-  /** The confirmed end before `#liveBytes` was measured. Later records must not count as dead. */
+  /** The confirmed log end when the live bytes were measured. Later records are assumed to be live. */
   #measuredEnd = 0
   #pausedUntilMs = 0
   #heldSinceMs: number | undefined
@@ -93,7 +93,7 @@ export class Reclaimer {
     return this.#tierSpace.evict(() => this.pressure() !== 'none')
   }
 
-  /** Like `evict`, only under disk pressure. It can run beside a reclaim step that has just downloaded a segment. */
+  /** Deletes local copies of uploaded segments, only under disk pressure. May run during another reclaim step. */
   async evictIfFilling(): Promise<void> {
     if (this.pressure() !== 'none') await this.evict()
   }
@@ -127,7 +127,7 @@ export class Reclaimer {
     return pressure === 'none' && damage.sorted.needsSpace ? 'filling' : pressure
   }
 
-  /** Like `pressure`, but ignores diskMaxUsedSpaceRatio, which does not justify making a lagging replica recopy all. */
+  /** Disk pressure without diskMaxUsedSpaceRatio, which is too soft a limit to delete what a slow replica needs. */
   #hardLimitPressure(): DiskPressure {
     return this.pressure({ ...this.#parts.store.settings.retention, maxUsedRatio: 1 })
   }
@@ -143,7 +143,7 @@ export class Reclaimer {
     deleteFile: () => Promise<void>,
   ): Promise<ExpiryResult | undefined> {
     const loss: ExpiryResult = {}
-    const outcome = await this.#attempt(() => this.#expire(retentionRules, end, deleteFile, loss))
+    const outcome = await this.#runReclaimJob(() => this.#expire(retentionRules, end, deleteFile, loss))
     return outcome === 'freed' ? loss : undefined
   }
 
@@ -181,18 +181,18 @@ export class Reclaimer {
     deleteFile: () => Promise<void>,
   ): Promise<boolean> {
     const { host, store } = this.#parts
-    // Enable segments now: replicas sort only after their master has used the feature, and may have smaller disks.
+    // Enable segments now, because replicas with smaller disks may need them and can use them only after the master.
     if (store.copyRule && store.log.files.fileCount > 1 && retentionRules.canSort && retentionRules.hasRules)
       store.features.use(SEGMENTS)
     await this.#resolveUndecidedRuns(retentionRules)
     if (!isAsked && this.#isPaused) return false
     if (this.#traces.runsToScan(this.#parts).length > 0)
-      await this.#attempt(() => this.#dropTraces(retentionRules))
+      await this.#runReclaimJob(() => this.#dropTraces(retentionRules))
     let outcome: ReclaimOutcome = 'freed'
     // Limit the number of steps, because producers can add files as fast as they are sorted.
     let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
     for (; outcome === 'freed' && left > 0; left--) {
-      outcome = await this.#attempt(() => this.#step(retentionRules, isAsked, deleteFile))
+      outcome = await this.#runReclaimJob(() => this.#step(retentionRules, isAsked, deleteFile))
       if (outcome !== 'held') this.#heldSinceMs = undefined
     }
     if (outcome !== 'held') return outcome === 'exhausted'
@@ -201,7 +201,7 @@ export class Reclaimer {
     return nowMs - (this.#heldSinceMs ?? nowMs) >= FORCED_DELETION_DELAY_MS
   }
 
-  /** Rewrites the undecided runs whose transactions have ended, in offset order for each queue. */
+  /** Rewrites the runs that had open transactions, once these have ended, in offset order for each queue. */
   async #resolveUndecidedRuns(retentionRules: RetentionRules): Promise<void> {
     const { damage, queues, segments } = this.#parts.store
     if (damage.sorted.isIncomplete) return
@@ -222,10 +222,10 @@ export class Reclaimer {
       const runs = due.filter((run) => run.segment === first.segment && classOf(run) === classOf(first))
       const bytes = runs.reduce((sum, run) => sum + run.bytes, 0)
       if (!this.#hasRoom(spaceOf(first.segment, bytes))) return 'exhausted'
-      await new ReclaimStep(basis).decide(first.segment, runs)
+      await new ReclaimStep(basis).resolveTransactions(first.segment, runs)
       return 'freed'
     }
-    while (segments.firstUndecided().length > 0 && (await this.#attempt(step)) === 'freed');
+    while (segments.firstUndecided().length > 0 && (await this.#runReclaimJob(step)) === 'freed');
   }
 
   async #dropTraces(retentionRules: RetentionRules): Promise<ReclaimOutcome> {
@@ -235,19 +235,19 @@ export class Reclaimer {
     return 'exhausted'
   }
 
-  async #attempt(job: () => Promise<ReclaimOutcome>): Promise<ReclaimOutcome> {
+  async #runReclaimJob(job: () => Promise<ReclaimOutcome>): Promise<ReclaimOutcome> {
     const { store } = this.#parts
     try {
       const outcome = await store.segments.exclusive(async () => (store.isOpen ? job() : 'held'))
       if (outcome === 'freed') this.#loggedReason = undefined
       return outcome
     } catch (error) {
-      if (store.isOpen) this.#report(isBusy(error) ? 'info' : 'warn', messageOf(error))
+      if (store.isOpen) this.#logReclaimFailure(isBusy(error) ? 'info' : 'warn', messageOf(error))
       return isDiskFull(error) ? 'exhausted' : 'held'
     }
   }
 
-  #report(level: 'info' | 'warn', reason: string): void {
+  #logReclaimFailure(level: 'info' | 'warn', reason: string): void {
     if (reason !== this.#loggedReason)
       this.#parts.host.log[level]({ reason }, 'could not free the space of old messages; retrying')
     this.#loggedReason = reason
@@ -263,7 +263,7 @@ export class Reclaimer {
     const measured = this.pressure()
     const pressure = isAsked && measured === 'none' ? 'filling' : measured
     if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
-    const isCurrent = await this.#measure(retentionRules, isAsked)
+    const isCurrent = await this.#measureLiveBytes(retentionRules, isAsked)
     const basis = await this.#buildContext(retentionRules, expiredEnd, false)
     if (basis.survey.dead.length > 0) return new ReclaimStep(basis).drop().then(() => 'freed')
     const state = this.#stateOf(basis, pressure, measured !== 'none')
@@ -306,7 +306,7 @@ export class Reclaimer {
     return true
   }
 
-  /** Splits a segment that mixes tiered and local-only runs. @returns whether it has written a segment */
+  /** Splits a segment that has both runs for the bucket and local-only runs. @returns whether it wrote a segment */
   async #separateTieredRuns(basis: ReclaimContext): Promise<boolean> {
     const runs = this.#tierSpace.runsToSeparate(basis.rules)
     const segment = runs[0]?.segment
@@ -327,8 +327,8 @@ export class Reclaimer {
     return !hasLost || segments.missingPaths().some((path) => path.endsWith(segment.name))
   }
 
-  /** Finds dead records and measures the live bytes. @returns false if more records may be dead, but not free yet */
-  async #measure(retentionRules: RetentionRules, isAsked: boolean): Promise<boolean> {
+  /** Finds unneeded records and measures the live bytes. @returns false if more records may become free later */
+  async #measureLiveBytes(retentionRules: RetentionRules, isAsked: boolean): Promise<boolean> {
     const { clock } = this.#parts.host
     const beganMs = clock.monoMs()
     const shortage = this.#hardLimitPressure()
@@ -395,12 +395,12 @@ export class Reclaimer {
     return { liveBytes, deadBytes: deadBytes - (left.get(segment) ?? 0) }
   }
 
-  /** Sorts the oldest file before it expires. If it must stay, segments can still be rewritten. */
+  /** Tries to sort the oldest log file into segments before it expires. */
   async #attemptSort(basis: ReclaimContext, isFilling: boolean): Promise<ReclaimOutcome> {
     const { checkpointer, store } = this.#parts
     const { log } = store
     const end = log.minOffset + log.files.fileBytes
-    // A new owner of the bucket must not wait for the former owner, which has already sorted this file.
+    // Sort at once if the bucket's former owner has already sorted this file, because the new owner must catch up.
     const isUrgent =
       (isFilling && this.#hardLimitPressure() !== 'none') || end <= (store.tier?.sortedEnd ?? 0)
     const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isUrgent) ?? end)
@@ -414,16 +414,14 @@ export class Reclaimer {
       await new ReclaimStep(basis).sort()
     } catch (error) {
       if (!isBusy(error)) throw error
-      this.#report('info', messageOf(error))
+      this.#logReclaimFailure('info', messageOf(error))
       return 'held'
     }
     // Check again, because a new replica may have begun to copy this file during the sort.
     return isCopied() ? 'freed' : 'held'
   }
 
-  /**
-   * Saves the state derived from the log before `end`. Allows two checkpoints: the first may only release older state.
-   */
+  /** Saves the state derived from the log before `end`. Forces up to two checkpoints if the saving needs them. */
   async #saveState(retentionRules: RetentionRules, end: number, checkpoints = 2): Promise<boolean> {
     if (await retentionRules.saveStateBefore(end)) return true
     if (checkpoints === 0) return false
@@ -438,14 +436,17 @@ export class Reclaimer {
     // Add the index size, because a compressed batch can have more keys than bytes.
     const bytesMax = SPACE_FACTOR_MAX * recordBytes + (index?.entryBytes ?? 0)
     if (this.#hasRoom(Math.max(bytesMax, log.files.fileBytes))) return true
-    // With a bucket, records also expire inside the log, so the cached measurement is valid only for a period.
+    // With a bucket, records expire while still in the log, so the cached measurement must expire too.
     const period = basis.store.isTiered ? Math.floor(basis.host.clock.monoMs() / FORCED_DELETION_DELAY_MS) : 0
     const state = `${log.minOffset} ${log.end} ${this.#liveBytes} ${period}`
     const known = this.#measuredSortBytes.get(basis.isExpired)
     const bytes = known?.state === state ? known.bytes : await new FileSorter(basis).measure()
     this.#measuredSortBytes.set(basis.isExpired, { state, bytes })
     if (this.#hasRoom(bytes)) return true
-    this.#report('warn', 'the disk has no space for the messages that the oldest log file must keep')
+    this.#logReclaimFailure(
+      'warn',
+      'the disk has no space for the messages that the oldest log file must keep',
+    )
     return false
   }
 

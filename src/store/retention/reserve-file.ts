@@ -24,17 +24,16 @@ export const JOURNAL_RESERVE_FILE = new StoreFile('ternmq/reserve-journal', {
 })
 
 /**
- * Returns the reserve file for the lock and the first files of a start. Only a start frees it, because checkpoints can
- * use up the metadata reserve.
+ * Returns the file that reserves disk space for starting on a full disk. It is separate from the metadata reserve,
+ * which checkpoints can use up.
  */
 export function startReserveOf(disk: Disk, rootDir: string): ReserveFile {
   return new ReserveFile(disk, START_RESERVE_FILE.pathIn(rootDir))
 }
 
 /**
- * Space reserved for metadata. When the log has filled the disk, this file is deleted, so that
- * topics, groups, offsets and the store's own positions can still be written (R16). Its bytes are
- * really written, because an empty file of the same size would reserve nothing.
+ * Space reserved for metadata. When the log has filled the disk, this file is deleted, so that topics, groups, offsets
+ * and checkpoints can still be written. Its bytes are really written, because a sparse file would reserve nothing.
  */
 export class ReserveFile {
   readonly #disk: Disk
@@ -47,7 +46,7 @@ export class ReserveFile {
   }
 
   /**
-   * Bytes freed by deleting the file.
+   * Size of the reserve file, that is, the space that deleting it would free.
    * @throws the disk's error, the first time
    */
   get sizeBytes(): number {

@@ -1,5 +1,5 @@
 import type { Disk, DiskSpace } from '../../base/host.ts'
-import { type GroupFeatures, keepsMessagesAt } from '../../protocol/model/group-features.ts'
+import { type GroupFeatures, keepsMessagesWhenFull } from '../../protocol/model/group-features.ts'
 import { type RetentionSettings, type StoreSettings, writableLogDirs } from '../store-settings.ts'
 
 /** Maximum number of log files deleted in one retention pass. */
@@ -23,7 +23,7 @@ export interface RetentionPlan {
 }
 
 export interface FileState {
-  /** Time since the last write. */
+  /** Time since the last write to the log file. */
   readonly ageMs: number
   /** Whether recovery no longer needs the log file. */
   readonly mayBeDeleted: boolean
@@ -55,7 +55,7 @@ export function deletesForSpace(
   { isCleanForciblyEnabled }: RetentionSettings,
   features: GroupFeatures,
 ): boolean {
-  return isCleanForciblyEnabled === 'auto' ? !keepsMessagesAt(features) : isCleanForciblyEnabled
+  return isCleanForciblyEnabled === 'auto' ? !keepsMessagesWhenFull(features) : isCleanForciblyEnabled
 }
 
 /** Time after its last write when a log file expires. */
@@ -67,7 +67,7 @@ export function usedRatioOf(space: DiskSpace): number {
   return space.totalBytes > 0 ? 1 - space.freeBytes / space.totalBytes : 0
 }
 
-/** @throws the disk's error */
+/** Returns the free and total space of a folder's disk. @throws the disk's error */
 export function spaceOf(disk: Disk, dir: string): FolderSpace {
   return { ...disk.space(dir), dir }
 }
@@ -83,8 +83,8 @@ export function logSpaceOf(disk: Disk, settings: StoreSettings): FolderSpace {
 }
 
 /**
- * Decides whether the disk accepts messages. Computed from the free space each second, so that no
- * state can remain set by mistake (R16).
+ * Decides whether the disk has room for messages. Recomputed from the free space each second, so that a refusal cannot
+ * stay set by mistake.
  */
 export class DiskGate {
   /** Why messages are rejected; undefined while they are accepted. */
@@ -110,7 +110,7 @@ export class DiskGate {
 
   /**
    * @param freeBytesMin free bytes from which on a full disk accepts writes again
-   * @param sortBytes space without which no log file could be freed any more
+   * @param sortBytes free space that must remain for moving a log file's live records into segments
    */
   updateFromSpace(space: FolderSpace, freeBytesMin = FREE_BYTES_MIN, sortBytes = 0): void {
     const usedRatio = usedRatioOf(space)

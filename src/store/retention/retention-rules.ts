@@ -5,7 +5,7 @@ import type { Segment } from '../segments/run.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { DiskPressure } from './reclaim-plan.ts'
 
-/** Prefix of the retention classes of topics that outlive the log only because they are tiered to the bucket. */
+/** Prefix of the retention class names of topics that are kept beyond the log only to be uploaded to the bucket. */
 export const TIERED_CLASS = 'tiered'
 
 /** Tells the store which records must be kept. The broker implements it. */
@@ -16,15 +16,15 @@ export interface RetentionRules {
    * Whether segments may hold records of open transactions. If not, such a record keeps its log file from being sorted.
    */
   readonly canSortUndecided: boolean
-  /** Whether some topic has its own retention setting or a raised start offset. */
+  /** Whether some topic has its own retention setting, or a queue whose first messages were deleted early. */
   readonly hasRules: boolean
-  /** Whether some records can only be freed by further appends, so that the disk must not fill completely. */
+  /** Whether some records are freed only by later appends, so that the disk must never fill completely. */
   readonly needsSpareSpace: boolean
   /** Advances the start offsets of all queues now, according to their topics' retention. */
   advanceStartOffsets(): Promise<void>
   /**
-   * Finds dead records, and so updates `RetentionSnapshot.liveOf`.
-   * @returns false if more records may be dead, but cannot be released yet
+   * Finds the records that are no longer needed, and updates the live offsets of their queues.
+   * @returns false if more records may be unneeded, but cannot be released yet
    * @throws the disk's error
    */
   findDead(urgency: Urgency): Promise<boolean>
@@ -48,7 +48,7 @@ export interface RetentionRules {
    * @returns false if it must be called again after a checkpoint
    */
   saveStateBefore(end: number): Promise<boolean>
-  /** Called when runs were copied from another replica. Undecided runs can have producer marks not yet read here. */
+  /** Called when runs were copied from another replica, because they can have transaction state not yet read here. */
   copied(): void
   /** Whether all transactions in a queue before this offset have ended. */
   isDecided(queue: ConsumeQueue, end: number): boolean
@@ -60,7 +60,7 @@ export interface RetentionRules {
    * @throws AwaitsRepair; the disk's error
    */
   completed(record: RecordScan): RecordScan | undefined
-  /** Whether sorting must leave a trace of this record, because a start or a takeover looks for it in the log. */
+  /** Whether sorting must keep a bodiless copy (trace) of this record, because a start or a takeover needs it. */
   isTraced(record: RecordScan, isKept: boolean): boolean
 }
 
@@ -78,7 +78,7 @@ export type Urgency = DiskPressure | 'asked'
 /** What the store gives to one round of compaction. */
 export interface CompactionRound {
   readonly urgency: Urgency
-  /** Whether the disk has become `full` during the round. Nothing is freed until the round ends. */
+  /** Whether the disk has filled up during this compaction round, which delays all freeing of space until it ends. */
   hasFilled(): boolean
   /** Triggers a checkpoint if needed. @returns whether a checkpoint covers this confirmed log offset */
   whenDurable(end: number): Promise<boolean>
@@ -91,13 +91,13 @@ export interface RetentionSnapshot {
   startOf(queue: TopicQueue): number
   /** The live offsets of a queue whose records are deleted individually; undefined for other queues. */
   liveOf(queue: TopicQueue): LiveOffsets | undefined
-  /** Whether a topic is protected: its records outlive the expiry of their log file (`MessageStore.expiredEnd`). */
+  /** Whether a topic's records are kept in segments even after their log file has expired. */
   isProtected(topic: string): boolean
-  /** Store time before which the runs of a protected topic expire; 0 if only its start offsets decide. */
+  /** Store time before which the segments' records of a topic with its own retention expire; 0 if never by time. */
   expiryOf(topic: string): number
   /** Whether the records of a queue, or of a run, may leave this machine for the bucket. */
   isTiered(queue: TopicQueue & { readonly note?: string }): boolean
-  /** Whether a segment's file may contain messages that must not be uploaded, even in runs that were dropped. */
+  /** Whether a segment's file may contain messages of local-only topics, which must not be uploaded. */
   mayHaveLocal(segment: Segment): boolean
   /** Log offset before which records with this topic name belong to a deleted topic. */
   deletedEnd(topic: string): number

@@ -22,15 +22,15 @@ import {
 import type { RetentionRules } from './retention-rules.ts'
 import { type SortedFile, sortedFilesOf } from './sorted-files.ts'
 
-const INTERVAL_MS = 10_000
+const PASS_INTERVAL_MS = 10_000
 
 /** Log growth that triggers an early retention pass, as a fraction of a log file or of the free space. */
 const EARLY_PASS_GROWTH_FRACTION = 1 / 4
 
-/** While the log is sorted early, an index file ends when its entries reach this fraction of a log file's size. */
+/** While the log is sorted for space, a new index file begins once the entries reach this fraction of a log file. */
 const INDEX_FILE_FRACTION = 1 / 8
 
-/** Dead bytes that an index file may keep, as a fraction of a log file's size. */
+/** Size of the expired entries that an index file may keep, as a fraction of a log file's size. */
 const DEAD_INDEX_FRACTION = 1 / 4
 
 /** Space for sorting records, as a multiple of their size. */
@@ -41,16 +41,16 @@ const LARGE_FILE_TEXT =
 
 interface Parts extends ReclaimerParts {
   readonly store: ReclaimedStore & TimedStore & { readonly owner: StoreOwner }
-  /** Ends the newest log file, unless the log cannot be written. */
+  /** Rolls the log over to a new file, unless the log cannot be written. */
   readonly endFile: () => void
   readonly recordAges: RecordAges
   /** Called before log files are deleted, with the first offset that is kept. */
   readonly beforeDeletion: (minOffset: number) => void
-  /** Called with the end of each file, just before its deletion. */
+  /** Called with the end offset of each log file, just before that file is deleted. */
   readonly beforeFile: (end: number) => void
   /** Called after files were deleted. */
   readonly afterDeletion: () => void
-  /** Called after old messages were deleted, to clean up what depends on them. See `StoreOwner.deleted`. */
+  /** Called after old messages were deleted, so that the broker can clean up what depends on them. */
   readonly deleted: () => Promise<void>
 }
 
@@ -103,7 +103,7 @@ export class Retention {
     return Math.min(this.#parts.store.segments.expiredEnd ?? minOffset, minOffset)
   }
 
-  /** Topic deletions before this log offset can be forgotten. Later ones still hide timer messages or runs. */
+  /** Topic deletions before this log offset can be forgotten. Later ones still apply to timers or segments. */
   get deletionsFrom(): number {
     const { damage, segments } = this.#parts.store
     return damage.sorted.isIncomplete ? 0 : Math.min(this.expiredEnd, segments.deletionsNeededFrom())
@@ -114,7 +114,7 @@ export class Retention {
     return this.#ages.timeBefore(retentionMs)
   }
 
-  /** Free space that sends must leave, because no log file could be freed without it. */
+  /** Disk space that sends must leave free, because freeing a log file first writes its live records to segments. */
   get sortBytes(): number {
     const { fileBytes, fileCount } = this.#log.files
     if (this.#parts.store.isTiered) return SORT_SPACE_FACTOR * fileBytes
@@ -138,22 +138,22 @@ export class Retention {
     try {
       this.#listUnexpiredFiles()
       this.#ages.warnAboutClock()
-      // Save a new gap in the store time now: after the next record, a later start could not detect it.
+      // Save a newly found jump of the store time now, because a later start could no longer detect it.
       if (this.#ages.hasNewGap) this.#running = this.#ages.save()
       const space = logSpaceOf(this.#host.disk, this.#settings)
-      this.needsSpace = this.#mustDelete(usedRatioOf(space)) && !this.#reclaimer.retentionRules
+      this.needsSpace = this.#mustDeleteUnexpired(usedRatioOf(space)) && !this.#reclaimer.retentionRules
       if (this.#log.files.isEmpty) this.#checkFileSize(space)
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not read the ages of log files; retrying')
     }
-    this.#schedulePass(INTERVAL_MS)
+    this.#schedulePass(PASS_INTERVAL_MS)
   }
 
-  #mustDelete(usedRatio: number): boolean {
+  #mustDeleteUnexpired(usedRatio: number): boolean {
     return this.#parts.store.deletesForSpace && usedRatio > this.#settings.retention.cleanForciblyRatio
   }
 
-  /** Whether the newest log file may be ended early. Not with replicas, which would store its unused rest as zeros. */
+  /** Whether the log may roll over early. Not with replicas, which would store the file's unused rest as zeros. */
   get #mayEndFile(): boolean {
     const { copyRule, deletesForSpace, retentionRules } = this.#parts.store
     const isAlone =
@@ -201,10 +201,10 @@ export class Retention {
       end - this.#logEndAtLastPass > EARLY_PASS_GROWTH_FRACTION * Math.min(files.fileBytes, freeBytes)
     const isDue = hasGrown || (this.needsSpace && this.#hasFreed)
     const isWatched = this.#reclaimer.retentionRules !== undefined || !this.#parts.store.deletesForSpace
-    // Also run when a refusal begins, so that its message soon names what fills the disk.
+    // Also start a pass when messages begin to be refused, so that the error soon says what fills the disk.
     if ((isDue && this.#timer && isWatched) || (isRefusing && !this.#isRefusing)) this.hurry()
     this.#isRefusing = isRefusing
-    // Evict here too, because the running pass may be waiting for a bucket that does not respond.
+    // Delete local copies of uploaded segments here too, because the running pass may hang on the bucket.
     if (!this.#timer && this.#parts.store.tier?.isOn && !this.#isStopped)
       this.#reclaimer
         .evictIfFilling()
@@ -231,7 +231,7 @@ export class Retention {
           if (!this.#isStopped)
             this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying')
         })
-        .finally(() => this.#schedulePass(this.#isNextPassUrgent ? 0 : INTERVAL_MS))
+        .finally(() => this.#schedulePass(this.#isNextPassUrgent ? 0 : PASS_INTERVAL_MS))
     })
   }
 
@@ -256,12 +256,12 @@ export class Retention {
    * @throws the disk's error
    */
   run(isAsked: boolean): Promise<number> {
-    const run = this.#running.then(() => this.#run(isAsked))
+    const run = this.#running.then(() => this.#runPass(isAsked))
     this.#running = run.catch(() => 0)
     return run
   }
 
-  async #run(isAsked: boolean): Promise<number> {
+  async #runPass(isAsked: boolean): Promise<number> {
     const { store } = this.#parts
     if (!this.#log.files.isEmpty) await this.#ages.save()
     if (store.tier) await this.#reclaimer.evict()
@@ -318,7 +318,7 @@ export class Retention {
     })
   }
 
-  /** Frees all that is dead, and sets `needsSpace`. @returns the number of deleted log files */
+  /** Frees all unneeded records, and sets `needsSpace`. @returns the number of deleted log files */
   async #reclaim(retentionRules: RetentionRules, isAsked: boolean): Promise<number> {
     const { files, minOffset } = this.#log
     await this.#expire({ isAsked, mayForce: false })
@@ -332,11 +332,11 @@ export class Retention {
     // Clean up first, because deleting queue and index files may already free enough space.
     const count = await this.#deleteDependentFiles(minOffset)
     if (this.#parts.store.segments.expiredEnd !== undefined && !this.#isStopped) await this.#freeEntries()
-    this.needsSpace = isExhausted && this.#mustDelete(this.usedRatio())
+    this.needsSpace = isExhausted && this.#mustDeleteUnexpired(this.usedRatio())
     return count
   }
 
-  /** Frees the dead entries in index and queue files that cannot be deleted yet. */
+  /** Compacts the index and queue files that have expired entries but cannot be deleted yet. */
   async #freeEntries(): Promise<void> {
     const { index } = this.#parts.store
     const { files, minOffset } = this.#log
@@ -374,7 +374,7 @@ export class Retention {
     const { count: old, reason } = this.#plan(states, ends, hour, settings)
     const reservedMs = reservedMsOf(retention)
     const due = reason === 'expired' ? recordAges.expiredCount(starts, sorted, old, reservedMs) : old
-    // Stop if `canSort` changes, as when an older replica lowers the feature level: `waitingFrom` depends on it.
+    // Stop if the use of segments becomes allowed or disallowed, because that changes which files must be kept.
     const { retentionRules } = this.#parts.store
     const couldSort = retentionRules?.canSort
     const isOutdated = (): boolean => this.#isStopped || retentionRules?.canSort !== couldSort
@@ -397,7 +397,7 @@ export class Retention {
     }
   }
 
-  /** Retention settings in effect. While the feature level blocks a configured bucket, the log keeps what it would. */
+  /** The retention settings in effect. While a configured bucket is unusable, the log keeps messages in its place. */
   #expirySettings(): RetentionSettings {
     const { retention } = this.#settings
     const { deletesForSpace, tier } = this.#parts.store

@@ -3,7 +3,7 @@ import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 
 /** State of the clock that the next start needs to compute the ages of log files. Saved in `<store>/ternmq/clock`. */
 export interface SavedClockState {
-  /** See `Host.bootId`. */
+  /** Identifies the boot of the machine in which this state was saved; undefined if the system has no boot id. */
   readonly bootId: string | undefined
   /** When this state was recorded, in ms since the boot. */
   readonly sinceBootMs: number
@@ -14,15 +14,15 @@ export interface SavedClockState {
    * start offset of the former. For the newest file: until this state was recorded.
    */
   readonly forwardMs: ReadonlyMap<number, number>
-  /** The saved state of the store time. Releases before 0.12.0 drop this field. */
+  /** The recorded jumps of the store time. Releases before 0.12.0 drop this field. */
   readonly storeTime?: SavedStoreTimeState
 }
 
-/** The saved state of `TimeGaps`: the periods of store time that may not really have passed. */
+/** The saved periods of store time that a wrong clock may have added, and that do not count as age. */
 export interface SavedStoreTimeState {
   /** Difference between the store time and the time since the boot. */
   readonly aheadMs: number
-  /** The periods of store time that may not really have passed, oldest first. */
+  /** The periods of store time that a wrong clock may have added, oldest first. */
   readonly gaps: readonly TimeGap[]
 }
 

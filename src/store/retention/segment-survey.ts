@@ -9,16 +9,16 @@ import type { RetentionSnapshot } from './retention-rules.ts'
 
 /** The result of applying the retention rules to all segments: what is live and what is dead. */
 export interface SegmentSurvey {
-  /** The first live offset of each queue that has dead ones in segments. */
+  /** For each queue with deleted or expired records in segments, the first offset that is still needed. */
   readonly starts: (TopicQueue & { readonly offset: number })[]
   /** Live bytes of each segment that has a live run. The size of a partly dead run is an estimate. */
   readonly liveBytes: ReadonlyMap<Segment, number>
-  /** Total live bytes in all segments, without traces. */
+  /** Total size of the still needed messages in all segments, without bodiless copies (traces). */
   readonly messageBytes: number
   readonly dead: Segment[]
   /** The runs of each queue whose records are deleted individually (`LiveOffsets`). */
   readonly dyingSingly: readonly (readonly Run[])[]
-  /** The topics with records that are dead only because of `expiredEnd`. */
+  /** The topics that lose records only because their log file's default retention has ended. */
   readonly expiredTopics: ReadonlySet<string>
 }
 
@@ -60,7 +60,7 @@ export async function surveySegments(
   }
 }
 
-/** Adds the size of the runs from an offset on to their segments, and returns the sum. */
+/** Adds the size of each run from `offset` on to its segment's entry in `liveBytes`, and returns the total. */
 function addLiveBytes(liveBytes: Map<Segment, number>, runs: readonly Run[], offset: number): number {
   let sum = 0
   for (const { bytes, end, from, segment } of runs) {
@@ -72,7 +72,7 @@ function addLiveBytes(liveBytes: Map<Segment, number>, runs: readonly Run[], off
   return sum
 }
 
-/** Like `addLiveBytes`, for a queue whose records are deleted individually. Estimates the size from samples. */
+/** Adds the live bytes of a queue whose records are deleted individually, estimated from samples. */
 async function addSampledLiveBytes(
   liveBytes: Map<Segment, number>,
   runs: readonly Run[],

@@ -1,9 +1,9 @@
 import type { Run, Segment } from '../segments/run.ts'
 import type { ReclaimContext } from './reclaim-step.ts'
 
-const MERGED_COUNT = 8
+const SEGMENTS_PER_MERGE = 8
 
-/** Maximum size of a merged segment: as a fraction of a log file, and in bytes. Seven files are sorted per merge. */
+/** Maximum size of a segment merged from small ones, as a fraction of a log file. The next constant also caps it. */
 const MERGED_FILE_FRACTION = 1 / 4
 const MERGED_BYTES_MAX = 16 * 1024 * 1024
 
@@ -24,9 +24,10 @@ export function smallSegmentsOf({ store, survey }: ReclaimContext): Segment[] {
   for (const runs of survey.dyingSingly) {
     const distinct = [...new Map(runs.map((run) => [run.segment, run])).values()]
     const sizes = distinct.map(bytesOf)
-    for (let end = MERGED_COUNT; end <= distinct.length; end++) {
-      const bytes = sizes.slice(end - MERGED_COUNT, end).reduce((sum, each) => sum + each)
-      if (bytes <= bytesMax) return distinct.slice(end - MERGED_COUNT, end).map(({ segment }) => segment)
+    for (let end = SEGMENTS_PER_MERGE; end <= distinct.length; end++) {
+      const bytes = sizes.slice(end - SEGMENTS_PER_MERGE, end).reduce((sum, each) => sum + each)
+      if (bytes <= bytesMax)
+        return distinct.slice(end - SEGMENTS_PER_MERGE, end).map(({ segment }) => segment)
     }
   }
   return []

@@ -8,7 +8,7 @@ export interface SortedFile {
 }
 
 /**
- * Derives the sorted files in a range of the log from the segments, so that copies and backups know them too.
+ * Derives from the segments which log files of a range were sorted into them, so that nothing else is saved.
  * @returns oldest first, without those of which nothing is left
  */
 export function sortedFilesOf(

@@ -5,7 +5,7 @@ import type { DiskPressure } from './reclaim-plan.ts'
 import { logSpaceOf, reservedMsOf } from './retention-plan.ts'
 import type { RetentionRules, RetentionSnapshot } from './retention-rules.ts'
 
-/** Limits for the unsorted log (age, bytes, fraction of the disk), because a replacement broker must restore it all. */
+/** Maximum age of log data not yet in segments. This and the next limits bound what a restore must download. */
 const UNSORTED_LOG_MS_MAX = 3_600_000
 const UNSORTED_LOG_BYTES_MAX = 8 * 1024 ** 3
 const UNSORTED_LOG_DISK_FRACTION = 1 / 8
@@ -42,8 +42,8 @@ export class TierSpace {
   }
 
   /**
-   * The runs to move out of a segment that mixes tiered and local-only runs, as replica copies and older segments can,
-   * before the tiered ones can be uploaded. A file keeps the bytes of runs that were moved out.
+   * The runs to move out of a segment that mixes runs for the bucket with local-only runs, so that it can be uploaded.
+   * Segments copied from a replica, and older ones, can have such a mix.
    */
   runsToSeparate({ isTiered, mayHaveLocal }: RetentionSnapshot): readonly Run[] {
     const { segments, tier } = this.#parts.store

@@ -10,7 +10,7 @@ const GAPS_MAX = 64
 export class TimeGaps {
   /** The state that must be saved for the next start. It stays the same object until it changes. */
   note: SavedStoreTimeState
-  /** Where the gap before this start begins, if the machine was rebooted. */
+  /** Store time of the last record or jump before this start, if the machine was rebooted in between. */
   readonly #rebootMs: number | undefined
 
   /** @param start `newestMs` is the store time of the newest record, or 0 */
@@ -37,8 +37,8 @@ export class TimeGaps {
   }
 
   /**
-   * The store time before which records have reached an age.
-   * @param isStartAhead whether other replicas contradict the clock of this start
+   * The store time before which records are at least `ageMs` old, not counting clock jumps.
+   * @param isStartAhead whether other replicas show that the clock was ahead at this start
    */
   timeBefore(ageMs: number, nowMs: number, isStartAhead: boolean): number {
     const believedMs = Math.min(ageMs * CREDIBLE_DOWNTIME_FRACTION, CREDIBLE_IDLE_MS_MAX)

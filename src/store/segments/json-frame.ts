@@ -19,7 +19,7 @@ export function encodeJsonFrame(value: unknown): Buffer {
   return sealed
 }
 
-/** Total size of a frame. `length` must begin with one of the frame's two length fields. */
+/** Total size of a JSON frame, from a buffer that begins with the frame's leading or trailing length field. */
 export function frameBytes(length: Buffer): number {
   return HEAD_BYTES + length.readUInt32BE(0) + TAIL_BYTES
 }

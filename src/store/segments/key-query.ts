@@ -18,7 +18,7 @@ const CONCURRENT_REMOTE_SEARCHES = 32
  * Time limit for searching the bucket. RocketMQ's Java client waits 18 s and reports "no message" after any error
  * (MQAdminImpl); our tools wait 15 s. The remaining time is for reading the messages.
  */
-const BUDGET_MS = 10_000
+const BUCKET_SEARCH_MS_MAX = 10_000
 
 /** Limits the time for which a query reads the bucket. */
 export interface QueryBudget {
@@ -28,13 +28,13 @@ export interface QueryBudget {
 }
 
 interface SegmentHit extends IndexHit {
-  /** A log offset that finds the record in its segment, even if the run begins in the middle of its batch. */
+  /** A log offset by which the record can be looked up in its segment, even if its batch is partly deleted. */
   readonly position: number
 }
 
 type Period = Pick<Run, 'firstStoredMs' | 'lastStoredMs'>
 
-/** A segment to search (`leaf`), and the manifest's segment that leads to it: itself, or its volume. */
+/** A segment to search (`leaf`), and the `segment` that the manifest lists for it: the same one, or its volume. */
 interface SearchTarget extends Period {
   readonly leaf: Segment
   readonly segment: Segment
@@ -48,8 +48,8 @@ interface CandidateBlock extends Period {
 }
 
 /**
- * Like `IndexService.query`, for the records in segments.
- * @param budget without one, the search is complete, or it fails
+ * Searches the segments for the records with a key, as `IndexService.query` does for the log.
+ * @param budget time limit for reading the bucket. Without one, the search is complete, or it fails
  */
 export async function querySegments(
   segments: Segments,
@@ -71,7 +71,7 @@ class KeyQuery {
   readonly #query: IndexQuery
   readonly #hash: number
   readonly #deadline: { readonly clock: Clock; readonly atMs: number } | undefined
-  /** Names of the segments already searched. A segment keeps its name when it joins a volume. */
+  /** Names of the segments already searched, so that none is searched again after it is merged into a volume. */
   readonly #searched = new Set<string>()
   #skipsRemote = false
   #hasMoved = false
@@ -81,7 +81,7 @@ class KeyQuery {
     const topicHash = topicKeyHash(query.topic)
     this.#segments = segments
     this.#query = query
-    this.#deadline = clock && { clock, atMs: clock.monoMs() + BUDGET_MS }
+    this.#deadline = clock && { clock, atMs: clock.monoMs() + BUCKET_SEARCH_MS_MAX }
     this.#hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
   }
 
@@ -95,11 +95,13 @@ class KeyQuery {
       else await this.#search(each)
     }
     if (remote.length > 0)
-      await this.#inBudget(mapConcurrently(remote, CONCURRENT_REMOTE_SEARCHES, (each) => this.#search(each)))
+      await this.#awaitUntilDeadline(
+        mapConcurrently(remote, CONCURRENT_REMOTE_SEARCHES, (each) => this.#search(each)),
+      )
     return this.#hasMoved ? this.run() : leaves.find((each) => this.#needsSearch(each))
   }
 
-  async #inBudget(work: Promise<unknown>): Promise<void> {
+  async #awaitUntilDeadline(work: Promise<unknown>): Promise<void> {
     if (!this.#deadline) return void (await work)
     const { atMs, clock } = this.#deadline
     const late = new MqError('timeout', 'the query has used its time')

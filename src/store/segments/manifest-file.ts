@@ -23,7 +23,7 @@ export class ManifestFile {
   /** Paths of the two copies, in the order of the next write. The second copy is always intact and durable. */
   #paths: readonly [string, string]
   #generation = 0
-  /** Copies whose replacement has failed, perhaps after its rename. Only another replacement makes the name durable. */
+  /** Manifest copies whose replacement by rename has failed. They must be replaced again, not overwritten in place. */
   readonly #failedReplacements = new Set<string>()
 
   constructor(disk: Disk, rootDir: string) {

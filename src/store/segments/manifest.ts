@@ -16,7 +16,7 @@ export interface ManifestEntry {
   readonly name: string
   readonly bytes: number
   readonly directoryBytes: number
-  /** Index ranges, in the segment's directory, of the runs that are still valid in full. */
+  /** The runs that are still fully valid, as ranges of indexes into the segment's list of runs. */
   readonly whole: readonly (readonly [firstIndex: number, endIndex: number])[]
   /** The offset ranges that are still valid of partly dropped runs, with each run's directory index. */
   readonly parts: readonly (readonly [index: number, from: number, end: number])[]
@@ -25,10 +25,10 @@ export interface ManifestEntry {
   readonly hasDeleted?: boolean | undefined
 }
 
-/** A raised start offset of a queue. It hides the earlier offsets for as long as the log can have their records. */
+/** A queue's start offset after its first messages were deleted early. Kept while the log may have their records. */
 export interface QueueStart extends TopicQueue {
   readonly offset: number
-  /** No record that this start offset hides begins after this log offset. */
+  /** Highest log offset at which a record before this start offset can begin. */
   readonly lastPosition: number
 }
 

@@ -31,7 +31,7 @@ interface Options {
 
 /** Reads segments for a tool that does not open their store. Writes nothing, and skips what is damaged. */
 export class OfflineSegments {
-  /** Segments without an intact directory, with the error that a start would have. */
+  /** The segments whose table of contents is damaged, each with the error that a broker start would report. */
   readonly unreadable = new Map<string, string>()
   /** The segments that only the bucket has. They are not in `all`. */
   readonly remote: Segment[] = []
@@ -57,18 +57,18 @@ export class OfflineSegments {
     return this.#table.segments
   }
 
-  /** The messages between two log positions, in the order of the log. Each is valid until the next one. See `isUndecided`. */
+  /** Yields the segments' messages between two log offsets, in log order. Each is valid until the next one. */
   messages(from = 0, end = Number.POSITIVE_INFINITY): Generator<RecordScan> {
     return byPosition(this.messagesByQueue(from, end))
   }
 
-  /** Like `messages`, for each queue. */
+  /** Returns one iterator per queue over its messages between two log offsets. */
   messagesByQueue(from: number, end: number): Generator<RecordScan>[] {
     const queues = [...this.#table.queues()].filter(({ topic }) => topic !== TRACE_TOPIC)
     return queues.map((queue) => this.#messagesIn(this.#table.runsOf(queue), from, end))
   }
 
-  /** Whether a message is from an undecided run, and so can be aborted, uncommitted or a transaction marker. */
+  /** Whether a message is from a run with unresolved transactions, and so may be aborted, uncommitted or a marker. */
   isUndecided(message: RecordScan): boolean {
     return message.queueOffset >= (this.#table.undecidedOf(message)[0]?.from ?? Number.POSITIVE_INFINITY)
   }

@@ -8,7 +8,7 @@ export interface Piece {
   readonly bytes: number
   /** Whether the segment has a second copy of this piece, which a search can use if this one is damaged. */
   readonly hasCopy?: boolean
-  /** Returns this piece and the adjacent ones that should be fetched from the bucket in the same request. */
+  /** Returns this block or page with its neighbours that should be fetched from the bucket in the same request. */
   readonly group?: (() => Piece[]) | undefined
   isIntact(content: Buffer): boolean
 }
@@ -24,7 +24,7 @@ export function keyOf({ at, segment }: Piece): string {
   return `${segment.name} ${at}`
 }
 
-/** LRU cache of segment pieces that never evicts the newest one. Shared buffers count until their last piece goes. */
+/** LRU cache of segment blocks and table pages. Keeps the newest; a shared buffer counts while any piece uses it. */
 export class PieceCache {
   readonly #bytesMax: number
   readonly #pieces = new Map<string, Buffer>()
@@ -47,7 +47,7 @@ export class PieceCache {
 
   set(key: string, content: Buffer): void {
     this.#delete(key)
-    this.#count(content, 1)
+    this.#updateReferenceCount(content, 1)
     for (const oldest of this.#pieces.keys()) {
       if (this.#bytes <= this.#bytesMax) break
       this.#delete(oldest)
@@ -61,10 +61,10 @@ export class PieceCache {
 
   #delete(key: string): void {
     const content = this.#pieces.get(key)
-    if (content && this.#pieces.delete(key)) this.#count(content, -1)
+    if (content && this.#pieces.delete(key)) this.#updateReferenceCount(content, -1)
   }
 
-  #count({ buffer }: Buffer, step: 1 | -1): void {
+  #updateReferenceCount({ buffer }: Buffer, step: 1 | -1): void {
     const before = this.#referenceCounts.get(buffer) ?? 0
     const after = before + step
     if (after > 0) this.#referenceCounts.set(buffer, after)

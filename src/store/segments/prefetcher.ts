@@ -6,10 +6,10 @@ import type { BlockRow } from './segment-format.ts'
 
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024
 const WINDOW_GROWTH_FACTOR = 4
-/** Prefetch windows that the cache must hold per reader: the current one, the next, and the blocks read since. */
+/** Cache space needed per reader, in prefetch windows: the current window, the next one, and blocks already read. */
 const WINDOWS_PER_READER = 3
 /** No prefetch starts above this many running requests, so that connections stay free for waiting readers. */
-const REQUESTS_MAX = 32
+const RUNNING_REQUESTS_MAX = 32
 const READERS_PER_QUEUE = 8
 const IDLE_MS = 10_000
 
@@ -40,7 +40,7 @@ export class Prefetcher {
   readonly #parts: Parts
   readonly #readers = new Map<string, Reader[]>()
   /** The readers that have a prefetch window. The cache is divided among them. */
-  readonly #active = new Set<Reader>()
+  readonly #activeReaders = new Set<Reader>()
   #prunedMs = 0
 
   constructor(parts: Parts) {
@@ -56,12 +56,12 @@ export class Prefetcher {
     reader.from = row.from
     reader.end = Math.max(reader.end, row.end)
     reader.readMs = nowMs
-    if (row.from < reader.due || remote.requestCount >= REQUESTS_MAX) return
-    this.#active.add(reader)
+    if (row.from < reader.due || remote.requestCount >= RUNNING_REQUESTS_MAX) return
+    this.#activeReaders.add(reader)
     reader.bytes = Math.min(
       reader.bytes * WINDOW_GROWTH_FACTOR,
       WINDOW_BYTES_MAX,
-      REMOTE_BYTES_MAX / WINDOWS_PER_READER / this.#active.size,
+      REMOTE_BYTES_MAX / WINDOWS_PER_READER / this.#activeReaders.size,
     )
     // Ignore prefetch errors: the reader gets the same error when it reaches that block.
     if (reader.bytes >= row.bytes) void Promise.allSettled([this.#load(queue, reader)])
@@ -82,7 +82,7 @@ export class Prefetcher {
 
   #readerAt(key: string, { bytes, end, from }: BlockRow): Reader {
     const readers = this.#readers.get(key) ?? []
-    // Allow one block of distance, because dropped records can leave a gap between two blocks.
+    // Match a reader up to one block past its window, because deleted records can leave a gap between blocks.
     const known = readers.find((each) => from >= each.from && from <= each.end + (end - from))
     if (known) return known
     const reader = { from, end, due: end, bytes, readMs: 0 }
@@ -95,6 +95,6 @@ export class Prefetcher {
     const isIdle = ({ readMs }: Reader): boolean => nowMs - readMs > IDLE_MS
     this.#prunedMs = nowMs
     for (const [key, readers] of this.#readers) if (readers.every(isIdle)) this.#readers.delete(key)
-    for (const reader of this.#active) if (isIdle(reader)) this.#active.delete(reader)
+    for (const reader of this.#activeReaders) if (isIdle(reader)) this.#activeReaders.delete(reader)
   }
 }

@@ -8,7 +8,7 @@ const REQUEST_BYTES = 1024 * 1024
 
 export type ObjectReader = Pick<Tier, 'reportRead' | 'read'>
 
-/** Loads segment pieces from the bucket. Damage there throws instead of being skipped: an operator can restore it. */
+/** Loads segment blocks and table pages from the bucket. Damage throws, because an operator can restore objects. */
 export class RemotePieces {
   /** Number of bucket requests under way. */
   requestCount = 0

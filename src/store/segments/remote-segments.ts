@@ -35,7 +35,7 @@ export class RemoteSegments {
     return this.#parts.folder.pathOf(name)
   }
 
-  /** Saves the directory of a segment in the bucket locally, and returns the segment. Commit it after `sync`. */
+  /** Saves a bucket segment's table of contents locally, and returns the segment. Call `sync` before committing it. */
   async importSegment(
     entry: ManifestEntry,
     { directory, sealed }: { directory: SegmentDirectory; sealed: Buffer },
@@ -52,9 +52,7 @@ export class RemoteSegments {
     return this.#parts.folder.syncNames()
   }
 
-  /**
-   * Writes a second local copy of a segment's directory. Failures are left to the scrubber, so a full disk can evict.
-   */
+  /** Writes a second local copy of a segment's table of contents. Ignores errors; the scrubber retries later. */
   backUpDirectory(segment: Segment): void {
     try {
       if (segment.named.length > 0) this.#parts.folder.copyDirectory(entryOf(segment))

@@ -8,12 +8,12 @@ import type { RunTable, SealedQueue } from './run-table.ts'
 export interface SegmentChange {
   /** New segments. Their runs replace older runs in the same range; only an uploaded one replaces an uploaded one. */
   readonly add?: readonly Segment[]
-  /** Ranges to drop, before `add`. The log serves these offsets again if it has them and no later run is left. */
+  /** Queue ranges to drop from segments, before `add` is applied. The log serves them again if it still has them. */
   readonly drop?: readonly QueueRange[]
   readonly dropSegments?: readonly Segment[]
   /** The bucket keys of segments that have now been uploaded. */
   readonly objects?: ReadonlyMap<Segment, string>
-  /** Raises the first offsets of queues, in segments and in the log. */
+  /** New, higher start offsets of queues. Earlier records are hidden, in segments and in the log. */
   readonly starts?: readonly (TopicQueue & { readonly offset: number })[]
   /** Log offset at which the log is truncated. Segments that depend on the log after it are dropped. */
   readonly cutAt?: number
@@ -35,9 +35,7 @@ export class RunChange {
     this.#table = table
   }
 
-  /**
-   * Drops the raised starts and deleted topics from before the log start. No log truncation can undo such a deletion.
-   */
+  /** Drops the start offsets and deleted topics' runs that predate the log start, and so can no longer be undone. */
   *forgetBefore(logStart: number): Steps {
     const table = this.#table
     for (const queue of table.queues()) {
@@ -57,7 +55,7 @@ export class RunChange {
     this.#objects = objects
     const cutOff = this.#table.segments.filter(({ logEnd }) => cutAt !== undefined && logEnd > cutAt)
     for (const ranges of [...[...dropSegments, ...cutOff].map(({ named }) => named), drop]) {
-      for (const range of ranges) yield this.#replace(this.#editableQueue(range), range, [])
+      for (const range of ranges) yield this.#replaceRuns(this.#editableQueue(range), range, [])
     }
     for (const segment of add) {
       this.#changed.set(segment, new Set())
@@ -95,7 +93,7 @@ export class RunChange {
     run.segment.hasDeleted ||= !queue
     if (!queue) return
     for (const { end, from } of rangesReplacedBy(run, queue.runs))
-      this.#replace(queue, { from, end }, partOf(run, Math.max(queue.start?.offset ?? 0, from), end))
+      this.#replaceRuns(queue, { from, end }, partOf(run, Math.max(queue.start?.offset ?? 0, from), end))
   }
 
   #raiseStart(start: QueueStart): void {
@@ -103,11 +101,11 @@ export class RunChange {
     if (!queue || start.offset <= (queue.start?.offset ?? 0)) return
     const run = queue.runs[runIndexFrom(queue.runs, start.offset - 1)]
     const lastPosition = Math.min(start.lastPosition, run ? run.segment.logEnd - 1 : start.lastPosition)
-    this.#replace(queue, { from: 0, end: start.offset }, [])
+    this.#replaceRuns(queue, { from: 0, end: start.offset }, [])
     this.#setStart(queue, { ...start, lastPosition })
   }
 
-  /** Returns the queue to edit. A deleted topic's runs never mix with those of a recreated one, which has priority. */
+  /** Returns the queue's runs for editing. Those of a deleted topic are dropped if the topic was recreated. */
   #editFor(added: Run | QueueStart): SealedQueue | undefined {
     const queue = this.#editableQueue(added)
     const isHidden = this.#table.isHidden(queue)
@@ -129,7 +127,7 @@ export class RunChange {
 
   #clear(queue: SealedQueue): void {
     for (const { segment } of queue.runs) segment.hasDeleted = true
-    this.#replace(queue, { from: 0, end: Number.POSITIVE_INFINITY }, [])
+    this.#replaceRuns(queue, { from: 0, end: Number.POSITIVE_INFINITY }, [])
     this.#setStart(queue, undefined)
   }
 
@@ -139,7 +137,7 @@ export class RunChange {
     queue.start = start
   }
 
-  #replace({ runs }: SealedQueue, { end, from }: Pick<Run, 'from' | 'end'>, added: readonly Run[]): void {
+  #replaceRuns({ runs }: SealedQueue, { end, from }: Pick<Run, 'from' | 'end'>, added: readonly Run[]): void {
     if (from >= end) return
     const first = runIndexFrom(runs, from)
     let next = first

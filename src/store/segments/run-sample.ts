@@ -6,7 +6,7 @@ import { blockPiece, type SegmentTables } from './segment-tables.ts'
 
 const SAMPLE_COUNT = 64
 
-/** Multiples of this vary the distance between samples, so that no regular message pattern can bias the sample. */
+/** Varies the distance between samples, so that no regular pattern of messages can bias the sample. */
 const GOLDEN_RATIO = 0.618_033_988_75
 
 /** A sample of a run's records, in which each record represents the same share of the run's bytes. */

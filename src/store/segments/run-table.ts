@@ -3,7 +3,7 @@ import type { QueueStart } from './manifest.ts'
 import { isUndecided, type Run, type Segment } from './run.ts'
 import type { IsDeleted } from './segment-directory.ts'
 
-/** A queue's runs and raised start offset in the manifest. Deleting the topic hides both. */
+/** A queue's data in the segment manifest: its runs, and its start offset if the first messages were deleted. */
 export interface SealedQueue extends TopicQueue {
   /** The queue's runs, ascending by offset and without overlaps. */
   readonly runs: Run[]
@@ -17,8 +17,8 @@ export class RunTable {
   segments: readonly Segment[] = []
   readonly topics = new Map<string, Map<number, SealedQueue>>()
   readonly isDeleted: IsDeleted
-  /** Caches the undecided runs of each run list. A change of a queue replaces its list, and so its cache entry. */
-  readonly #undecided = new WeakMap<readonly Run[], readonly Run[]>()
+  /** Caches, for each queue's list of runs, those that have unresolved transactions. */
+  readonly #undecidedRunsCache = new WeakMap<readonly Run[], readonly Run[]>()
 
   constructor(isDeleted: IsDeleted) {
     this.isDeleted = isDeleted
@@ -37,7 +37,7 @@ export class RunTable {
     for (const { runs } of this.queues()) runs.sort((one, other) => one.from - other.from)
   }
 
-  /** Takes the result of a `RunChange`. */
+  /** Stores the changed run lists of segments and queues, after a commit. */
   update(segments: ReadonlyMap<Segment, readonly Run[]>, queues: Iterable<SealedQueue>): void {
     for (const [segment, runs] of segments) segment.named = runs
     this.segments = [...segments.keys()].filter(({ named }) => named.length > 0)
@@ -74,10 +74,10 @@ export class RunTable {
 
   undecidedOf(queue: TopicQueue): readonly Run[] {
     const runs = this.runsOf(queue)
-    let found = this.#undecided.get(runs)
+    let found = this.#undecidedRunsCache.get(runs)
     if (!found) {
       found = runs.filter(isUndecided)
-      this.#undecided.set(runs, found)
+      this.#undecidedRunsCache.set(runs, found)
     }
     return found
   }

@@ -15,7 +15,7 @@ export function overlap(one: QueueRange, other: QueueRange): boolean {
   )
 }
 
-/** A run as its segment's directory describes it. Offsets without a record are gaps. */
+/** A run as listed in its segment's table of contents. Not every offset in its range need have a record. */
 export interface WrittenRun extends QueueRange {
   /** Total size of the run's records; 0 if it has none. */
   readonly bytes: number
@@ -28,7 +28,7 @@ export interface WrittenRun extends QueueRange {
   readonly aheadMs: number
   /** Latest producer timestamp in the run. Infinity if a release before 0.13.0 has written some of its records. */
   readonly latestMs: number
-  /** A tag that the run's writer has chosen, such as `UNDECIDED`; usually empty. */
+  /** A label set by the run's writer, such as `UNDECIDED` for unresolved transactions; usually empty. */
   readonly note: string
   /** The run's rows in the segment's block table are `[firstBlock, endBlock)`. */
   readonly firstBlock: number
@@ -46,7 +46,7 @@ export interface Run extends WrittenRun {
 
 /**
  * The `note` of a run that still has transaction markers and aborted records, as the log had them. A queue has such
- * runs from its first open transaction on, until `ReclaimStep.decide` replaces them.
+ * runs from its first open transaction on, until they are rewritten after the transactions end.
  */
 export const UNDECIDED = 'undecided'
 
@@ -76,9 +76,9 @@ export interface Segment {
   isSuccessor?: boolean
   /** Whether the segment is only in the bucket, without a local file. */
   isRemote: boolean
-  /** Whether the segment's file has records of a deleted topic, whose deletion may be forgotten by now. */
+  /** Whether the segment's file still contains records of a deleted topic. */
   hasDeleted: boolean
-  /** The runs that the manifest lists as valid, in the order of the directory. Set by `RunTable`. */
+  /** The segment's runs that the manifest lists as valid, including those of deleted topics. */
   named: readonly Run[]
   /** The valid runs, without those of deleted topics. */
   readonly runs: readonly Run[]
@@ -101,5 +101,5 @@ export function runIndexFrom(runs: readonly Run[], offset: number): number {
   return firstIndex(0, runs.length, (index) => (runs[index] as Run).end > offset)
 }
 
-/** The system topic of traces. Its runs exist only in segments, without a ConsumeQueue. */
+/** The system topic of traces: bodiless record copies that recovery needs. It exists only in segments. */
 export const TRACE_TOPIC = 'rmq_sys_TRACES'

@@ -13,12 +13,12 @@ import {
   CELL_BYTES,
   encodePage,
   fenceIndex,
-  GROUP_VALUES,
   PAGE_VALUES,
   pageSeed,
   positionKey,
   ROW_VALUES,
   rowValues,
+  VALUES_PER_REQUEST_MAX,
 } from './segment-format.ts'
 import { sortedSet } from './sliced-sort.ts'
 
@@ -53,13 +53,13 @@ export class SegmentBuilder {
   crc = 0
   readonly #parts: Parts
   readonly #runs: GrowingRun[] = []
-  readonly #rows: number[] = []
-  readonly #times: number[] = []
+  readonly #blockRows: number[] = []
+  readonly #blockTimes: number[] = []
   readonly #record = new RecordScan()
   #lookups = new Float64Array(256)
   #lookupCount = 0
   /** Buffer for the file's bytes after `#writtenBytes`. */
-  #unwritten = Buffer.alloc(0)
+  #writeBuffer = Buffer.alloc(0)
   #writtenBytes = 0
 
   constructor(parts: Parts) {
@@ -68,7 +68,7 @@ export class SegmentBuilder {
   }
 
   get areTablesFull(): boolean {
-    return this.#rows.length >= FILE_BLOCKS_MAX * ROW_VALUES || this.#lookupCount >= FILE_LOOKUPS_MAX
+    return this.#blockRows.length >= FILE_BLOCKS_MAX * ROW_VALUES || this.#lookupCount >= FILE_LOOKUPS_MAX
   }
 
   get isWriteDue(): boolean {
@@ -101,18 +101,18 @@ export class SegmentBuilder {
   /** Returns a buffer to fill with the file's next bytes. It is valid until the next call. */
   reserve(bytes: number): Buffer {
     const at = this.bytes - this.#writtenBytes
-    if (at + bytes > this.#unwritten.length) {
+    if (at + bytes > this.#writeBuffer.length) {
       const grown = Buffer.allocUnsafe(at + bytes + Math.min(at + bytes, WRITE_BYTES))
-      this.#unwritten.copy(grown, 0, 0, at)
-      this.#unwritten = grown
+      this.#writeBuffer.copy(grown, 0, 0, at)
+      this.#writeBuffer = grown
     }
-    return this.#unwritten.subarray(at, at + bytes)
+    return this.#writeBuffer.subarray(at, at + bytes)
   }
 
   /** Adds a block to a run. `records` must be the last result of `reserve`, filled with records. */
   addBlock(run: GrowingRun, records: Buffer): void {
     const record = this.#record
-    const block = this.#rows.length / ROW_VALUES
+    const block = this.#blockRows.length / ROW_VALUES
     record.readChecked(records, 0)
     const from = record.queueOffset
     let latestMs = NEVER_MS
@@ -134,14 +134,14 @@ export class SegmentBuilder {
     run.bytes += records.length
     run.blocks.push(block)
     run.latestMs = Math.max(run.latestMs, latestMs)
-    this.#times.push(latestMs)
+    this.#blockTimes.push(latestMs)
     const place = { at: this.bytes, bytes: records.length, crc: bulkCrc(records, 0, records.length) }
-    pushAll(this.#rows, rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
+    pushAll(this.#blockRows, rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
     this.bytes += records.length
   }
 
   async write(): Promise<void> {
-    const content = this.#unwritten.subarray(0, this.bytes - this.#writtenBytes)
+    const content = this.#writeBuffer.subarray(0, this.bytes - this.#writtenBytes)
     this.crc = bulkCrc(content, 0, content.length, this.crc) >>> 0
     await writeFully(this.file, content, this.#writtenBytes)
     this.#writtenBytes = this.bytes
@@ -199,18 +199,18 @@ export class SegmentBuilder {
     this.#lookups[this.#lookupCount++] = key * BLOCKS_MAX + block
   }
 
-  /** Numbers the blocks run by run, and returns the block table and the time table. */
+  /** Renumbers the blocks so that each run's are consecutive, and returns the block table and their timestamps. */
   async #orderBlocks(): Promise<Record<'rows' | 'times', Float64Array>> {
     const { slices } = this.#parts
-    const rows = new Float64Array(this.#rows.length)
+    const rows = new Float64Array(this.#blockRows.length)
     const numbers = new Int32Array(rows.length / ROW_VALUES)
     const times = new Float64Array(numbers.length)
     let next = 0
     for (const run of this.#runs) {
       run.firstBlock = next
       for (const block of run.blocks) {
-        rows.set(this.#rows.slice(block * ROW_VALUES, (block + 1) * ROW_VALUES), next * ROW_VALUES)
-        times[next] = this.#times[block] as number
+        rows.set(this.#blockRows.slice(block * ROW_VALUES, (block + 1) * ROW_VALUES), next * ROW_VALUES)
+        times[next] = this.#blockTimes[block] as number
         numbers[block] = next++
       }
       run.endBlock = next
@@ -227,7 +227,7 @@ export class SegmentBuilder {
 }
 
 function fencesOf(lookups: Float64Array): number[] | undefined {
-  if (lookups.length <= GROUP_VALUES) return undefined
+  if (lookups.length <= VALUES_PER_REQUEST_MAX) return undefined
   return Array.from(
     { length: FENCE_COUNT },
     (_, fence) => lookups[fenceIndex(fence, FENCE_COUNT, lookups.length)] as number,

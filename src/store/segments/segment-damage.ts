@@ -13,7 +13,7 @@ type State = 'waiting' | 'lost'
 export class SegmentDamage {
   /** Called when a damaged range starts to wait for its repair from another replica. */
   onWaiting: () => void = () => undefined
-  /** Monotonic time until which another replica may ask for the next page of a `ConsumeQueue`. */
+  /** For each queue that a replica is copying, the monotonic time until which its compaction is postponed. */
   readonly copiedUntilMs = new WeakMap<TopicQueue, number>()
   readonly #logger: Logger
   readonly #hasReplicas: () => boolean
@@ -64,7 +64,7 @@ export class SegmentDamage {
     return [...new Set([...this.#withDamagedTables, ...repaired.map(([segment]) => segment)])]
   }
 
-  /** Whether no read has found damage. */
+  /** Whether no read has found damage in this segment so far. */
   isIntact(segment: Segment): boolean {
     return !this.needingRewrite.includes(segment) && segment.named.every((run) => !this.stateOf(run, run))
   }
@@ -105,7 +105,7 @@ export class SegmentDamage {
     if (sets.waiting.size > size) this.onWaiting()
   }
 
-  /** Called for offsets that were read intact. */
+  /** Removes offsets from the damage list, because they were read intact. */
   delete({ index, segment }: Run, offsets: Offsets): void {
     const sets = this.#segments.get(segment)?.get(index)
     sets?.waiting.delete(offsets)

@@ -6,7 +6,7 @@ import { allLogDirs, type LogDirs, type StoreDirs } from '../store-settings.ts'
 
 export const SEGMENTS: FormatFeature = { name: 'segments', level: 5 }
 
-/** Format feature for runs with open transactions. An older release would treat all their records as committed. */
+/** Format feature for runs with open transactions, which an older release would misread as committed records. */
 export const UNDECIDED_RUNS: FormatFeature = { name: 'undecided-runs', level: 12 }
 
 /** Whether this store or another one of its group has begun to write segments. */
@@ -16,7 +16,7 @@ export function usesSegments(store: {
   return store.features.state.used.includes(SEGMENTS.name)
 }
 
-// A backup does not copy these folders as they are, but the segments that the manifest lists at the backup point.
+// A backup does not copy the following folders whole. It copies only the segments that the manifest lists.
 
 export const RUNS_FOLDER = new StoreFile('ternmq/segment-runs/', {
   about: 'a copy of the directory of each segment, which shows what a missing segment had',
@@ -47,7 +47,7 @@ export function directoryCopyPath(rootDir: string, name: string): string {
   return `${RUNS_FOLDER.pathIn(rootDir)}/${name}`
 }
 
-/** Path of a second copy of a segment's directory. An evicted segment has no local file to restore the first from. */
+/** Path of the second copy of a segment's table of contents, needed once the segment has no local file. */
 export function secondDirectoryCopyPath(rootDir: string, name: string): string {
   return `${directoryCopyPath(rootDir, name)}.copy`
 }
@@ -61,7 +61,7 @@ export function logEndOf(name: string): number {
   return Number.parseInt(name, 10)
 }
 
-/** Names of segments and of copied directories, whether the manifest has them or not. */
+/** Names of all segments with a file or a copy of their table of contents, even if the manifest lacks them. */
 export function segmentNamesIn(disk: Disk, place: StoreDirs): Set<string> {
   const names = [...segmentDirs(place), RUNS_FOLDER.pathIn(place.rootDir)].flatMap((dir) =>
     disk.listSync(dir),

@@ -22,7 +22,7 @@ import {
 type FileEntry = Pick<ManifestEntry, 'name' | 'bytes' | 'directoryBytes' | 'object'>
 type SegmentFolderHost = Pick<Host, 'disk' | 'log'>
 
-/** The files of segments, and the copies of their directories. Methods throw the disk's errors. */
+/** Manages the segment files, and the copies of their tables of contents. Methods throw the disk's errors. */
 export class SegmentFolder {
   isClosed = false
   /** Names of uncommitted segment files that a writer still owns. */
@@ -58,7 +58,7 @@ export class SegmentFolder {
     this.#handles = handles
   }
 
-  refuseClosed(): void {
+  throwIfClosed(): void {
     if (this.isClosed) throw new MqError('shuttingDown', 'the store is being closed')
   }
 
@@ -86,7 +86,7 @@ export class SegmentFolder {
   }
 
   rename(draft: string, name: string): void {
-    this.refuseClosed()
+    this.throwIfClosed()
     this.#host.disk.renameSync(this.pathOf(draft), `${this.#dirOf(draft)}/${name}`)
     this.reopen(name)
   }
@@ -123,7 +123,7 @@ export class SegmentFolder {
 
   /** Reads from a segment's file, and returns the number of bytes; 0 if the file is missing. */
   readSync(name: string, target: Buffer, at: number): number {
-    this.refuseClosed()
+    this.throwIfClosed()
     try {
       return this.#handles.use(this.pathOf(name), 'read').readSync(target, at)
     } catch (error) {
@@ -134,7 +134,7 @@ export class SegmentFolder {
 
   /** Like `readSync`, but asynchronous. */
   async read(name: string, target: Buffer, at: number): Promise<number> {
-    this.refuseClosed()
+    this.throwIfClosed()
     try {
       const { file, release } = this.#handles.pin(this.pathOf(name), 'read')
       return await file.read(target, at).finally(release)
@@ -151,11 +151,11 @@ export class SegmentFolder {
   }
 
   saveDirectory(name: string, sealed: Buffer): Promise<void> {
-    this.refuseClosed()
+    this.throwIfClosed()
     return overwrite(this.#host.disk, directoryCopyPath(this.#place.rootDir, name), sealed)
   }
 
-  /** Writes both local copies of the directory of a segment in the bucket. `syncNames` must follow. */
+  /** Writes both local copies of a bucket segment's table of contents. Call `syncNames` afterwards. */
   async saveRemoteDirectory(name: string, sealed: Buffer): Promise<void> {
     await this.#sweeping
     this.obsolete.delete(name)
@@ -164,7 +164,7 @@ export class SegmentFolder {
     await overwrite(this.#host.disk, secondDirectoryCopyPath(this.#place.rootDir, name), sealed)
   }
 
-  /** Guesses a segment's manifest entry when the manifest is lost. `directoryOf` shows whether the guess is right. */
+  /** Guesses a segment's manifest entry from its file, for use when the manifest is lost. The guess can be wrong. */
   guessEntry(name: string): FileEntry {
     const bytes = this.sizeOf(name)
     const copy = readOrEmptyIfDamaged(this.#host.disk, directoryCopyPath(this.#place.rootDir, name))
@@ -174,7 +174,7 @@ export class SegmentFolder {
     return { name, bytes, directoryBytes: Math.min(frameBytes(length), Math.floor(bytes / 2)) }
   }
 
-  /** Reads a segment's directory. @throws MqError storeUnreadable if all three copies are damaged */
+  /** Reads a segment's table of contents. @throws MqError storeUnreadable if all three copies are damaged */
   directoryOf(entry: FileEntry): { directory: SegmentDirectory; isCopied: boolean } {
     const { name } = entry
     const copy = decodeJsonFrame<SegmentDirectory>(
@@ -189,7 +189,7 @@ export class SegmentFolder {
     )
   }
 
-  /** Restores the missing or damaged copies of a segment's directory. @returns the paths that were written */
+  /** Restores missing or damaged copies of a segment's table of contents. @returns the paths that were written */
   copyDirectory(entry: ManifestEntry): string[] {
     const { disk } = this.#host
     const sealed = this.#spareDirectory(entry)

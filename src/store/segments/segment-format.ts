@@ -3,7 +3,7 @@
 import { bulkCrc } from '../files/bulk-crc.ts'
 
 export interface SegmentLayout {
-  /** Size of all blocks. It includes the time table, so that releases before 0.13.0 find the other tables. */
+  /** Size of all record blocks plus the time table, so that releases before 0.13.0 skip that unknown table. */
   readonly recordBytes: number
   /** Number of values in the time table. Releases before 0.13.0 write no time table. */
   readonly timeCount?: number | undefined
@@ -41,20 +41,20 @@ export interface Table {
 /** Space for a segment with its indexes, as a multiple of its records. */
 export const SPACE_FACTOR = 1.125
 
-/** Extra space for each run: its rows in both block tables, and in three copies of the directory. */
-export const RUN_BYTES = 512
+/** Estimated extra bytes per run, for its rows in the block tables and the copies of the table of contents. */
+export const RUN_OVERHEAD_BYTES = 512
 
 export const ROW_VALUES = 6
 export const PAGE_VALUES = 85 * ROW_VALUES
 /** Maximum number of table values that a search fetches from the bucket in one request. */
-export const GROUP_VALUES = 32 * PAGE_VALUES
+export const VALUES_PER_REQUEST_MAX = 32 * PAGE_VALUES
 const VALUE_BYTES = 8
 const CRC_BYTES = 4
 
 /** Maximum number of blocks in a segment. A value of the lookup table is `key * BLOCKS_MAX + block`. */
 export const BLOCKS_MAX = 2 ** 20
 
-/** Log offsets share a lookup key in cells of this size. Every record is larger, so at most one begins in a cell. */
+/** Log offsets are divided by this to get lookup keys. Every record is larger, so no two records share a key. */
 export const CELL_BYTES = 64
 
 /** Lookup table key for a log offset. These keys start at 2^32, above the hashes of the key index. */
@@ -70,7 +70,7 @@ export function rowValues({ at, bytes, crc, end, from, lastStoredMs }: BlockRow)
   return [from, end, lastStoredMs, at, bytes, crc]
 }
 
-/** Reads the row of a block from the page that has it. */
+/** Decodes a block's row from the page of the block table that contains it. */
 export function rowIn(page: Buffer, block: number): BlockRow {
   const value = (index: number): number => valueIn(page, block * ROW_VALUES + index)
   return {

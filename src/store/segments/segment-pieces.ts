@@ -16,8 +16,8 @@ export type PieceSearch<Result> = Generator<Piece, Result, Buffer | undefined>
 const PAGES_BYTES_MAX = 4 * 1024 * 1024
 const BLOCKS_BYTES_MAX = 16 * 1024 * 1024
 
-/** Timeout for a bucket read, so that clients get an error before their own. The request still fills the cache. */
-const REMOTE_MS_MAX = 8000
+/** Timeout for a bucket read, short enough to answer clients before they time out. The read still fills the cache. */
+const BUCKET_READ_MS_MAX = 8000
 
 /** The bucket of a running store. */
 interface Bucket {
@@ -27,7 +27,7 @@ interface Bucket {
   readonly onDamaged: (segment: Segment) => void
 }
 
-/** Runs segment searches, and loads the pieces they need through a cache. Results stay valid: no buffer is reused. */
+/** Runs segment searches, and loads the blocks and table pages they need through a cache. No buffer is reused. */
 export class SegmentPieces {
   readonly remote: RemotePieces
   readonly #folder: SegmentFolder
@@ -35,7 +35,7 @@ export class SegmentPieces {
   /** Pages and blocks have separate caches, so that a large block cannot evict the table pages that lead to it. */
   readonly #caches = { page: new PieceCache(PAGES_BYTES_MAX), block: new PieceCache(BLOCKS_BYTES_MAX) }
   readonly #loading = new Map<string, Promise<Buffer>>()
-  #version = 0
+  #dropCount = 0
 
   constructor(folder: SegmentFolder, bucket?: Bucket) {
     this.remote = new RemotePieces(() => bucket?.reader())
@@ -46,7 +46,7 @@ export class SegmentPieces {
   /** Called when segments are dropped. Searches under way begin again, because their files may be gone. */
   onSegmentsDropped(dropped: readonly Segment[]): void {
     if (dropped.length === 0) return
-    this.#version++
+    this.#dropCount++
     const names = new Set(dropped.map(({ name }) => name))
     for (const cache of Object.values(this.#caches)) cache.deleteAll(names)
   }
@@ -74,14 +74,14 @@ export class SegmentPieces {
 
   /** Runs a search with asynchronous reads. Pass `keepsBlocks` = false for a job that reads each block once. */
   async run<Result>(begin: () => PieceSearch<Result>, keepsBlocks = true): Promise<Result> {
-    const version = this.#version
+    const version = this.#dropCount
     const search = begin()
     for (let step = search.next(); ; ) {
       if (step.done) return step.value
       const piece = step.value
       const { isRemote } = piece.segment
       const content = this.#cached(piece) ?? (await this.#get(piece, keepsBlocks))
-      if (version !== this.#version || isRemote !== piece.segment.isRemote)
+      if (version !== this.#dropCount || isRemote !== piece.segment.isRemote)
         return this.run(begin, keepsBlocks)
       step = search.next(unlessDamaged(content))
     }
@@ -112,7 +112,7 @@ export class SegmentPieces {
   #loadInTime(piece: Piece): Promise<Buffer> {
     const loading = this.remote.load(piece)
     return this.#bucket
-      ? withTimeout(this.#bucket.clock, loading, REMOTE_MS_MAX, bucketTimeoutError)
+      ? withTimeout(this.#bucket.clock, loading, BUCKET_READ_MS_MAX, bucketTimeoutError)
       : loading
   }
 
@@ -151,5 +151,5 @@ function unlessDamaged(content: Buffer): Buffer | undefined {
 }
 
 function bucketTimeoutError(): MqError {
-  return new MqError('busy', `the bucket has not responded for ${REMOTE_MS_MAX / 1000} s; try again`)
+  return new MqError('busy', `the bucket has not responded for ${BUCKET_READ_MS_MAX / 1000} s; try again`)
 }

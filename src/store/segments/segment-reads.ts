@@ -16,7 +16,7 @@ import { type SegmentBlock, SegmentSearch } from './segment-search.ts'
 import { blockPiece, pagePieces, SegmentTables } from './segment-tables.ts'
 
 /** How long a reader waits for a repair before it gets an error, and tries again. */
-const WAIT_MS_MAX = 2000
+const REPAIR_WAIT_MS_MAX = 2000
 
 /** Maximum bytes and blocks that one `load` reads. */
 const LOAD_BYTES_MAX = 1024 * 1024
@@ -31,8 +31,8 @@ interface Parts {
 }
 
 /**
- * Reads stored records: see `SegmentSearch`. Results stay valid, and must not be changed. Methods throw `AwaitsRepair`
- * and the disk's errors. For remote records, they throw MqError busy, and synchronous ones `NotLoadedError`.
+ * Reads records from segments. Results stay valid, and must not be changed. Methods throw `AwaitsRepair` and the disk's
+ * errors. For records in the bucket, they throw MqError busy, and synchronous ones `NotLoadedError`.
  */
 export class SegmentReads {
   readonly #parts: Parts
@@ -128,7 +128,7 @@ export class SegmentReads {
       // Ignore an error in a later block: the reader gets it when it reaches that block.
       if (count > 0) return
       if (!(error instanceof AwaitsRepair)) throw error
-      await waitUntil(clock, () => folder.isClosed || !damage.isWaiting, WAIT_MS_MAX)
+      await waitUntil(clock, () => folder.isClosed || !damage.isWaiting, REPAIR_WAIT_MS_MAX)
     }
     // Load the first block again, because the later blocks may have evicted it.
     if (count !== 1) await this.block(queue, from)

@@ -31,7 +31,7 @@ const scan = new RecordScan()
 /** A prefetch window ends when its blocks need this many separate bucket requests. */
 const WINDOW_REQUESTS = 16
 
-/** Callback for each block of a run with records (not a volume's run). A defined result ends the walk. */
+/** Callback for each record block of a run. Returning a value other than undefined ends the iteration. */
 type BlockVisitor<Result> = (
   tables: SegmentTables,
   run: Run,
@@ -50,13 +50,13 @@ export class SegmentSearch {
     this.#prefetcher = prefetcher
   }
 
-  /** The next records of `[from, end)`. There are none only if the range has none; `next` is `end` then. */
+  /** Reads the next block of records in `[from, end)`. If the range has none, the block is empty and ends at `end`. */
   *block(queue: TopicQueue, from: number, end = Number.POSITIVE_INFINITY): PieceSearch<SegmentBlock> {
     const runs = this.#table.runsOf(queue)
     for (let index = runIndexFrom(runs, from); (runs[index]?.from ?? end) < end; index++) {
       const run = runs[index] as Run
       const range = { from: Math.max(from, run.from), end: Math.min(end, run.end) }
-      const found = yield* this.#walk(
+      const found = yield* this.#visitBlocks(
         run,
         (row) => row.end > range.from,
         (...place) => this.#recordsIn(place, range),
@@ -82,7 +82,7 @@ export class SegmentSearch {
     }
     const runs = this.#table.runsOf(queue)
     for (let index = runIndexFrom(runs, from); runs[index]?.segment.isRemote; index++)
-      if (yield* this.#walk(runs[index] as Run, (row) => row.end > from, add)) break
+      if (yield* this.#visitBlocks(runs[index] as Run, (row) => row.end > from, add)) break
     return window
   }
 
@@ -107,7 +107,7 @@ export class SegmentSearch {
   *firstStored(queue: TopicQueue, fulfils: (storedMs: number) => boolean): PieceSearch<number | undefined> {
     for (const run of this.#table.runsOf(queue)) {
       if (run.bytes === 0 || !fulfils(run.lastStoredMs)) continue
-      const offset = yield* this.#walk(
+      const offset = yield* this.#visitBlocks(
         run,
         (row) => fulfils(row.lastStoredMs),
         (...place) => this.#firstIn(place, fulfils),
@@ -149,14 +149,14 @@ export class SegmentSearch {
     return rows
   }
 
-  /** Queue and offsets of a volume member's block, from its records. They may be dead, so reread them by offset. */
+  /** Reads which queue and offsets a block has, in a segment of a volume. Its records may have been deleted since. */
   *rangeOf(member: Segment, row: BlockRow): PieceSearch<QueueRange | undefined> {
     const [first] = recordsIn((yield blockPiece(member, row)) ?? NO_RECORDS)
     return first && { topic: first.topic, queueId: first.queueId, from: row.from, end: row.end }
   }
 
-  /** Visits the blocks of a run, from the first that may fulfil a condition as in `SegmentTables.firstBlock`. */
-  *#walk<Result>(
+  /** Calls `visit` for the blocks of a run, beginning at the first block that may fulfil the condition. */
+  *#visitBlocks<Result>(
     run: Run,
     fulfils: (row: BlockRow) => boolean,
     visit: BlockVisitor<Result>,
@@ -166,13 +166,15 @@ export class SegmentSearch {
     for (let block = first; block < run.endBlock; block++) {
       const row = run.segment.members && (yield* tables.row(block))
       if (row && row.from >= run.end) break
-      const result = yield* row ? this.#walk(memberRun(run, row), fulfils, visit) : visit(tables, run, block)
+      const result = yield* row
+        ? this.#visitBlocks(memberRun(run, row), fulfils, visit)
+        : visit(tables, run, block)
       if (result !== undefined) return result
     }
     return undefined
   }
 
-  /** Reads the records of a range from one block. Undefined if it has none, and a later block may have some. */
+  /** Reads the records of a range from one block. Undefined means that the search must go on with the next block. */
   *#recordsIn(
     [tables, run, block]: Parameters<BlockVisitor<never>>,
     { end, from }: Range,

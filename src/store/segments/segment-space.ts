@@ -6,7 +6,7 @@ import type { KeysOf } from './segment-builder.ts'
 import { ROW_VALUES, tableEnd } from './segment-format.ts'
 import { SegmentWriter, type WriterOptions } from './segment-writer.ts'
 
-/** A segment's directory is stored three times: twice in the segment, and once in a separate file. */
+/** A segment's table of contents is stored three times: twice in the segment, and once in a separate file. */
 const DIRECTORY_COPIES = 3
 
 /** Allowance for rounding up to whole disk pages: one page each for the segment and for its directory copy. */
@@ -37,7 +37,7 @@ export function dryRunWriter(
 ): SegmentWriter {
   const folder = {
     create: () => ({ name: `${offsetName(options.logEnd)}-${'0'.repeat(16)}`, file: NULL_FILE }),
-    refuseClosed: () => undefined,
+    throwIfClosed: () => undefined,
     saveDirectory: async () => undefined,
     syncNames: async () => undefined,
     discard: async () => undefined,
@@ -45,7 +45,7 @@ export function dryRunWriter(
   return new SegmentWriter({ ...parts, folder, isDeleted: () => false, prepare: () => undefined }, options)
 }
 
-/** Disk space for a segment with the valid runs of this one, and `liveBytes` of its records. */
+/** Estimates the disk space of this segment after a rewrite that keeps `liveBytes` of its records. */
 export function spaceOf({ layout, recordBytes, runs }: Segment, liveBytes = recordBytes): number {
   const { directoryBytes, lookupCount, runCount } = layout
   const blockCount = runs.reduce((sum, { endBlock, firstBlock }) => sum + endBlock - firstBlock, 0)

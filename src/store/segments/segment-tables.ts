@@ -7,7 +7,6 @@ import {
   BLOCKS_MAX,
   type BlockRow,
   fenceIndex,
-  GROUP_VALUES,
   isPageIntact,
   PAGE_VALUES,
   pageOf,
@@ -16,6 +15,7 @@ import {
   rowIn,
   type Table,
   tablesOf,
+  VALUES_PER_REQUEST_MAX,
   valueIn,
 } from './segment-format.ts'
 import type { PieceSearch } from './segment-pieces.ts'
@@ -52,27 +52,30 @@ export class SegmentTables {
     return page && rowIn(page, block)
   }
 
-  /** The rows of a run's blocks with their latest times. A time that is not stored, or damaged, is that of the run. */
+  /** Returns a run's block rows with each block's latest timestamp, or the run's if the block's is unavailable. */
   *timedRows({ endBlock, firstBlock, latestMs }: Run): PieceSearch<TimedRow[]> {
     const { times } = this.#tables
     // In a volume, read ahead past this run, because merging volumes reads their runs one after the other.
     const endRead = this.#segment.members ? Number.POSITIVE_INFINITY : endBlock
     const latest: number[] = []
     for (let block = firstBlock; block < endBlock; block++) {
-      this.expect(block, Math.min(block + GROUP_VALUES, endRead))
+      this.expect(block, Math.min(block + VALUES_PER_REQUEST_MAX, endRead))
       const page = block < times.valueCount ? yield* this.#page(times, block) : undefined
       latest.push(page ? valueIn(page, block) : latestMs)
     }
     const rows: TimedRow[] = []
     for (let block = firstBlock; block < endBlock; block++) {
-      this.expect(block * ROW_VALUES, Math.min(block * ROW_VALUES + GROUP_VALUES, endRead * ROW_VALUES))
+      this.expect(
+        block * ROW_VALUES,
+        Math.min(block * ROW_VALUES + VALUES_PER_REQUEST_MAX, endRead * ROW_VALUES),
+      )
       const row = yield* this.row(block)
       if (row) rows.push({ ...row, latestMs: latest[block - firstBlock] as number })
     }
     return rows
   }
 
-  /** The first block of a run that may fulfil a condition which changes from false to true once; else `endBlock`. */
+  /** Binary search for a run's first block that may fulfil a monotonic condition; `endBlock` if none does. */
   *firstBlock(run: Run, fulfils: (row: BlockRow) => boolean): PieceSearch<number> {
     let [low, high] = [run.firstBlock, run.endBlock]
     while (low < high) {
@@ -142,7 +145,7 @@ export class SegmentTables {
 
   #withRequestGroup({ at, bytes, isIntact, kind, segment }: Piece, table: Table, index: number): Piece {
     const [from, end] = [this.#from, Math.min(this.#end, table.valueCount)]
-    const isExpected = index >= from && index < end && end - from <= GROUP_VALUES
+    const isExpected = index >= from && index < end && end - from <= VALUES_PER_REQUEST_MAX
     const group = (): Piece[] => [...pagePieces(this.#segment, table, from, end)]
     return {
       segment,
@@ -156,7 +159,7 @@ export class SegmentTables {
   }
 }
 
-/** The pages that have a range of values. */
+/** Yields the pages of a segment table that contain a range of its values. */
 export function* pagePieces(
   segment: Segment,
   table: Table,

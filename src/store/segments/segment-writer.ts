@@ -14,7 +14,7 @@ export interface WriterOptions {
   readonly label?: string
   /** Size of the records that are sorted in memory. */
   readonly bufferBytes?: number
-  /** Maximum record bytes per file and per block, unless one record is larger. Files grow with `FILE_QUEUES`. */
+  /** Maximum record bytes per file and per block, unless one record is larger. Many queues raise the file limit. */
   readonly fileBytes?: number
   readonly blockBytes?: number
 }
@@ -30,11 +30,11 @@ const DEFAULTS = {
  * With more queues than this, segment files grow in proportion, up to a limit. That means fewer runs, each of which
  * needs memory for as long as it exists.
  */
-const FILE_QUEUES = 64
-const FILE_FACTOR_MAX = 16
+const QUEUES_PER_BASE_FILE = 64
+const FILE_GROWTH_FACTOR_MAX = 16
 
 interface Parts {
-  readonly folder: Pick<SegmentFolder, 'create' | 'discard' | 'refuseClosed' | 'saveDirectory' | 'syncNames'>
+  readonly folder: Pick<SegmentFolder, 'create' | 'discard' | 'throwIfClosed' | 'saveDirectory' | 'syncNames'>
   readonly random: Host['random']
   readonly slices: WorkSlices
   readonly keysOf: KeysOf | undefined
@@ -64,7 +64,7 @@ export class SegmentWriter {
   /** The range that is currently being written for each queue, by topic and queue id. */
   readonly #topics = new Map<string, Map<number, PendingRange>>()
   readonly #names: string[] = []
-  readonly #finished: Segment[] = []
+  readonly #finishedSegments: Segment[] = []
   #buffer = Buffer.alloc(0)
   #bufferedBytes = 0
   #builder: SegmentBuilder | undefined
@@ -80,13 +80,13 @@ export class SegmentWriter {
   }
 
   get writtenBytes(): number {
-    return this.#finished.reduce((sum, { bytes }) => sum + bytes, this.#builder?.bytes ?? 0)
+    return this.#finishedSegments.reduce((sum, { bytes }) => sum + bytes, this.#builder?.bytes ?? 0)
   }
 
   /** Begins a run at an offset. Without this call, a queue's run begins at its first record. */
   beginRun(queue: TopicQueue, from: number, note = ''): void {
     if (from < (this.#pendingRangeOf(queue)?.end ?? 0)) throw outOfOrderError(queue, from)
-    this.#begin(queue, from, note)
+    this.#beginRange(queue, from, note)
   }
 
   /** Extends a queue's run beyond its last record. */
@@ -101,11 +101,11 @@ export class SegmentWriter {
    */
   add(record: RecordScan): boolean {
     const { at, bytes, count, queueOffset } = record
-    const stream = this.#pendingRangeOf(record) ?? this.#begin(record, queueOffset, '')
+    const stream = this.#pendingRangeOf(record) ?? this.#beginRange(record, queueOffset, '')
     // A run can begin in the middle of its first batch, so check only that batch's last offset.
     if ((stream.hasRecords ? queueOffset : queueOffset + count - 1) < stream.end)
       throw outOfOrderError(record, queueOffset)
-    if (this.#bufferedBytes + bytes > this.#buffer.length) this.#grow(this.#bufferedBytes + bytes)
+    if (this.#bufferedBytes + bytes > this.#buffer.length) this.#growBuffer(this.#bufferedBytes + bytes)
     stream.places.push(this.#bufferedBytes, bytes)
     stream.end = queueOffset + count
     stream.hasRecords = true
@@ -116,7 +116,7 @@ export class SegmentWriter {
   /** Writes the buffered records to segment files. */
   async flush(): Promise<void> {
     const buffered = this.#pendingRanges.filter(({ places }) => places.length > 0)
-    const factor = Math.min(Math.ceil(buffered.length / FILE_QUEUES), FILE_FACTOR_MAX)
+    const factor = Math.min(Math.ceil(buffered.length / QUEUES_PER_BASE_FILE), FILE_GROWTH_FACTOR_MAX)
     for (const stream of buffered) await this.#writeBlocks(stream, factor * this.#options.fileBytes)
     this.#bufferedBytes = 0
   }
@@ -127,8 +127,8 @@ export class SegmentWriter {
     for (const stream of this.#pendingRanges)
       if (stream.from < stream.end) this.#runOf(stream).end = stream.end
     await this.#finishFile()
-    if (this.#finished.length > 0) await this.#parts.folder.syncNames()
-    return this.#finished
+    if (this.#finishedSegments.length > 0) await this.#parts.folder.syncNames()
+    return this.#finishedSegments
   }
 
   /** Deletes the files that were not passed to a commit. Never throws. */
@@ -142,7 +142,7 @@ export class SegmentWriter {
     return this.#topics.get(topic)?.get(queueId)
   }
 
-  #begin({ queueId, topic }: TopicQueue, from: number, note: string): PendingRange {
+  #beginRange({ queueId, topic }: TopicQueue, from: number, note: string): PendingRange {
     const stream: PendingRange = {
       topic,
       queueId,
@@ -158,7 +158,7 @@ export class SegmentWriter {
     return stream
   }
 
-  #grow(bytes: number): void {
+  #growBuffer(bytes: number): void {
     const { blockBytes, bufferBytes } = this.#options
     const grown = Buffer.allocUnsafe(Math.max(bytes, Math.min(4 * bytes, bufferBytes + blockBytes)))
     this.#buffer.copy(grown, 0, 0, this.#bufferedBytes)
@@ -168,10 +168,10 @@ export class SegmentWriter {
   async #writeBlocks(stream: PendingRange, fileBytes: number): Promise<void> {
     const { folder, slices } = this.#parts
     for (const { bytes, end, first } of blocksOf(stream.places, this.#options.blockBytes)) {
-      folder.refuseClosed()
+      folder.throwIfClosed()
       const open = this.#builder
       if (open && (open.areTablesFull || open.bytes + bytes > fileBytes)) await this.#finishFile()
-      const [builder, run] = [this.#open(), this.#runOf(stream)]
+      const [builder, run] = [this.#openSegmentFile(), this.#runOf(stream)]
       builder.addBlock(run, fillBlock(builder.reserve(bytes), this.#buffer, stream.places.slice(first, end)))
       stream.from = run.end
       if (builder.isWriteDue) await builder.write()
@@ -181,11 +181,11 @@ export class SegmentWriter {
   }
 
   #runOf(stream: PendingRange): GrowingRun {
-    stream.run ??= this.#open().addRun(stream, stream.note)
+    stream.run ??= this.#openSegmentFile().addRun(stream, stream.note)
     return stream.run
   }
 
-  #open(): SegmentBuilder {
+  #openSegmentFile(): SegmentBuilder {
     if (this.#builder) return this.#builder
     const { label, logEnd } = this.#options
     this.#parts.prepare()
@@ -204,7 +204,7 @@ export class SegmentWriter {
     await this.#parts.folder.saveDirectory(directory.name, sealed)
     const segment = new SegmentFromDirectory(directory, sealed.length, this.#parts.isDeleted)
     segment.writtenCrc = builder.crc
-    this.#finished.push(segment)
+    this.#finishedSegments.push(segment)
     for (const stream of this.#pendingRanges) stream.run = undefined
   }
 }

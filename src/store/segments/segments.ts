@@ -46,7 +46,7 @@ const RUNS_PER_SLICE = 4096
 
 /** The records of a store that were sorted by queue (docs/internals/segments.md). */
 export class Segments {
-  /** Log end when this process last rewrote undecided runs. The new runs depend on transaction markers before it. */
+  /** Log end when this process last removed aborted records from runs, based on the transaction markers before it. */
   decidedAt = 0
   readonly reads: SegmentReads
   readonly damage: SegmentDamage
@@ -59,7 +59,7 @@ export class Segments {
   readonly #pieces: SegmentPieces
   /** Segment files of failed commits. The manifest on disk may list them until another commit succeeds. */
   readonly #filesOfFailedCommits = new Set<string>()
-  /** Segments whose separate directory copy is missing or damaged, and must be written again. */
+  /** Segments whose separate copy of the table of contents is missing or damaged, and must be written again. */
   #lackingDirectoryCopy: Segment[] = []
   #manifest: Manifest | undefined
   #lastJob: Promise<unknown> | undefined
@@ -87,7 +87,7 @@ export class Segments {
       table: this.#table,
       folder: this.#folder,
       damage: this.damage,
-      prepare: () => this.#prepare(),
+      prepare: () => this.#prepareFirstWrite(),
     })
     this.reads = new SegmentReads({
       clock: host.clock,
@@ -155,7 +155,7 @@ export class Segments {
     return queueIds.filter((queueId) => this.sealedEnd({ topic, queueId }) > 0)
   }
 
-  /** Whether the manifest has runs or a raised start offset for this queue. */
+  /** Whether the manifest has any runs of this queue, or a start offset for it. */
   knows(queue: TopicQueue): boolean {
     return this.#table.findLive(queue) !== undefined
   }
@@ -165,7 +165,7 @@ export class Segments {
     return this.#table.runsOf(queue)
   }
 
-  /** Segments serve the offsets before this one, also if the log has them. 0 if the queue has no run. */
+  /** Queue offset at which the queue's runs end, or 0. Earlier offsets are read from segments, not from the log. */
   sealedEnd(queue: TopicQueue): number {
     return this.runsOf(queue).at(-1)?.end ?? 0
   }
@@ -175,12 +175,12 @@ export class Segments {
     return this.#table.undecidedOf(queue)
   }
 
-  /** The first undecided run of each queue that has one. */
+  /** For each queue, its first run that has unresolved transactions, if there is one. */
   firstUndecided(): Run[] {
     return [...this.#table.queues()].flatMap((queue) => this.undecidedOf(queue)[0] ?? [])
   }
 
-  /** A queue's start offset as raised by a commit; 0 if none has. No run can begin before it. */
+  /** The start offset that the manifest has for a queue whose first messages were deleted; otherwise 0. */
   raisedStartOf(queue: TopicQueue): number {
     return this.#table.findLive(queue)?.start?.offset ?? 0
   }
@@ -192,7 +192,7 @@ export class Segments {
     return Math.min(sealed.runs[0]?.from ?? Math.max(sealed.start?.offset ?? 0, logStart), queue.maxOffset)
   }
 
-  /** Topic deletions after this log offset still hide runs or records, and must not be forgotten. */
+  /** Log offset from which on topic deletions must be remembered, because segments still have the deleted records. */
   deletionsNeededFrom(): number {
     const { deletedEnd, log } = this.#parts
     let from = Math.min(log?.minOffset ?? 0, this.#parts.tier?.()?.deletionsFrom ?? Number.POSITIVE_INFINITY)
@@ -230,7 +230,7 @@ export class Segments {
   }
 
   /**
-   * Runs outside disk work that `stop` waits for, because the next store of this process may use the same files.
+   * Runs a disk job and makes `stop` wait for it, because a reopened store may use the same files.
    * @throws MqError shuttingDown after `stop`
    */
   async beforeStop(job: () => Promise<void>): Promise<void> {
@@ -270,7 +270,7 @@ export class Segments {
         random: host.random,
         keysOf,
         isDeleted,
-        prepare: () => this.#prepare(),
+        prepare: () => this.#prepareFirstWrite(),
       },
       options,
     )
@@ -317,7 +317,7 @@ export class Segments {
     })
   }
 
-  /** Writes the copy of a directory again if it is damaged. */
+  /** Rewrites the separate copy of a segment's table of contents if it is damaged. */
   repairDirectoryCopy(segment: Segment): void {
     if (segment.named.length === 0) return
     for (const path of this.#folder.copyDirectory(entryOf(segment))) this.#reportRepairedFile(path)
@@ -367,7 +367,7 @@ export class Segments {
   #startsOf({ starts = [] }: SegmentChange): QueueStart[] {
     const { deletedEnd, log, reaches } = this.#parts
     const lastPosition = (log?.end ?? Number.MAX_SAFE_INTEGER) - 1
-    // The raised start of a topic that was deleted meanwhile must not hide the messages of a recreated topic.
+    // Ignore a start offset beyond its queue's end: the topic was recreated, and its new messages must stay visible.
     const reached = starts.filter(
       (start) => deletedEnd?.(start.topic) === undefined || reaches?.(start, start.offset),
     )
@@ -385,8 +385,8 @@ export class Segments {
     return { runs, manifest: { ...(yield* runs.result()), expiredEnd, notes: { ...this.notes, ...notes } } }
   }
 
-  #prepare(): void {
-    this.#folder.refuseClosed()
+  #prepareFirstWrite(): void {
+    this.#folder.throwIfClosed()
     this.#parts.beforeUse?.()
     if (this.#manifest) return
     if (this.#manifestFile.read()?.segments.length)
@@ -397,7 +397,7 @@ export class Segments {
   }
 
   #prepareFor({ add = [] }: SegmentChange): void {
-    this.#prepare()
+    this.#prepareFirstWrite()
     for (const { name } of add) {
       if (!this.#folder.uncommitted.delete(name) && !this.#filesOfFailedCommits.has(name))
         throw new MqError('internal', `the segment ${name} was committed or deleted before`)

@@ -10,7 +10,7 @@ export interface Tier {
   readonly isOn: boolean
   /** The replica that owns the bucket has sorted its log into segments up to this offset. */
   readonly sortedEnd: number
-  /** The bucket's manifest can still list runs of topics that were deleted after this log offset. */
+  /** Topic deletions after this log offset must be remembered, as the bucket's manifest may still list their runs. */
   readonly deletionsFrom: number
   /** Why tiering requires the store to refuse messages; undefined if it does not. */
   readonly refusal: string | undefined
@@ -23,13 +23,13 @@ export interface Tier {
   /** Uploads new segments before their commit, if that is possible now. Never rejects. */
   offer(segments: readonly Segment[]): Promise<void>
   /**
-   * Like `offer`, for segments that replace those in the bucket.
+   * Uploads rewritten segments that replace those in the bucket.
    * @throws MqError busy
    */
   replace(segments: readonly Segment[]): Promise<void>
   /** Chooses an uploaded segment that wastes space and should be rewritten, given each segment's live bytes. */
   wasteful(liveBytes: ReadonlyMap<Segment, number>): Segment | undefined
-  /** Triggers the next upload round. Called after each commit of new segments, and each deletion of a log file. */
+  /** Starts the next upload round early. Called after new segments are committed or a log file is deleted. */
   hurry(): void
   /**
    * Adds the segments of the bucket to this store. Do not call it in `Segments.exclusive`.

@@ -29,7 +29,7 @@ export function memberRow(
   return { from, end, lastStoredMs, bytes, at: member * BLOCKS_MAX + firstBlock, crc: endBlock }
 }
 
-/** Decodes a volume's row as a member's run, clipped to `run` and with its `latestMs`. The result can be empty. */
+/** Decodes a row of a volume into the run of the member segment, clipped to `run`. The result can be empty. */
 export function memberRun(run: Run, { at, bytes, crc, end, from, lastStoredMs }: BlockRow): Run {
   return {
     ...run,

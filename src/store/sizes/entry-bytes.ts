@@ -4,10 +4,10 @@ import { CQ_ENTRY_BYTES, covers, endOf, FILLER_SIZE, type QueueEntry } from '../
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { LiveOffsets } from './live-offsets.ts'
 
-/** A record size in a queue file is trusted up to this, or up to twice a size that the log has confirmed. */
+/** A record size in a queue entry is trusted up to this, or up to twice a size that was checked against the log. */
 const TRUSTED_RECORD_BYTES = 64 * 1024
 
-/** Number of queue offsets that are skipped when an entry cannot be found. */
+/** Number of queue offsets that the size calculation skips when it cannot find an entry. */
 const SKIPPED_OFFSETS = 64
 
 export interface SummedRange {

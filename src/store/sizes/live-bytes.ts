@@ -14,7 +14,7 @@ export async function liveBytesOf(reads: SegmentReads, run: Run, live: LiveOffse
   const count = run.bytes === 0 ? 0 : live.countIn(run.from, run.end)
   if (count === 0) return 0
   if (run.segment.isRemote) return Math.ceil(run.bytes * Math.min(count / recordCountOf(run), 1))
-  // The lookup table has at least one value per record. So a fully live run is recognised without reading it.
+  // If the run has at least as many live offsets as it can have records, it is fully live and need not be read.
   if (!run.isCut && count >= Math.min(run.end - run.from, run.segment.layout.lookupCount)) return run.bytes
   const { bytes, offsets } = await reads.sample(run)
   const deadCount = offsets.filter((offset) => !live.has(offset)).length
@@ -34,7 +34,7 @@ interface Piece {
   readonly bytes: number
 }
 
-/** Measures the live records that queues have in the log. It reads entries again only where records have died. */
+/** Measures the still needed records that queues have in the log. Rereads only ranges in which some were deleted. */
 export class LiveLogBytes {
   readonly #entrySum: EntrySum
   readonly #slices: WorkSlices

@@ -1,6 +1,6 @@
 /** Immutable snapshot of the live offsets of a queue whose records are deleted individually, in any order. */
 export interface LiveOffsets {
-  /** The first queue offset that can be live. All earlier offsets are dead. */
+  /** The lowest queue offset that may still be needed. All earlier records are deleted. */
   readonly first: number
   has(offset: number): boolean
   countIn(from: number, end: number): number

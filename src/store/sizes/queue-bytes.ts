@@ -3,11 +3,11 @@ import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { SummedRange } from './entry-bytes.ts'
 
-/** Number of queue offsets per piece. A piece's entries are read at once, and their total size is cached. */
+/** Queues are measured in pieces of this many offsets. Each piece is read at once, and its size is cached. */
 const PIECE_OFFSETS = 8192
 
 /** A size estimate reads about this many uncached pieces as samples. */
-const SAMPLES = 8
+const SAMPLED_PIECES = 8
 
 /** The size of the records with the offsets from `from` up to `end`. */
 export interface SizedRange {
@@ -37,12 +37,12 @@ export class QueueBytes {
     this.#slices = new WorkSlices(clock, 4096)
   }
 
-  /** The bytes of a range. A long one that is new is estimated from samples, and becomes exact with further calls. */
+  /** Total record size of a range of offsets. A long uncached range is estimated, and gets exact over later calls. */
   async between(queue: ConsumeQueue, from: number, end: number): Promise<number> {
     if (from >= end) return 0
     const pieces = this.#piecesFrom(queue, from)
     const [first, last] = [pieceIndexOf(from), pieceIndexOf(end - 1)]
-    const stride = Math.max(Math.ceil((last - first - pieces.size) / SAMPLES), 1)
+    const stride = Math.max(Math.ceil((last - first - pieces.size) / SAMPLED_PIECES), 1)
     let [bytes, sampleBytes, newCount] = [0, 0, 0]
     for (let index = first; index <= last; index++) {
       if (this.#slices.isDue()) await this.#slices.pause()
@@ -88,7 +88,7 @@ export class QueueBytes {
   /** Leaves out the first records of a piece, as long as `bytesMin` remain. */
   async #trimPieceStart(queue: ConsumeQueue, piece: SizedRange, bytesMin: number): Promise<SizedRange> {
     let { bytes, end, from } = piece
-    // Binary search. The first probe drops one record, which ends the search at once if the queue has not grown.
+    // Binary search. The first probe drops only one record, because that settles the usual case of an idle queue.
     for (let next = from + 1; end - from > 1; next = Math.floor((from + end) / 2)) {
       const rest = bytes - (await this.#sum(queue, from, next))
       if (rest >= bytesMin) [from, bytes] = [next, rest]
@@ -124,7 +124,7 @@ export function pieceIndexOf(offset: number): number {
   return Math.floor(offset / PIECE_OFFSETS)
 }
 
-/** The part of a range that is in a piece. */
+/** Clips a range of queue offsets to the fixed-size piece with this index. */
 export function pieceOf(index: number, from: number, end: number): [from: number, end: number] {
   return [Math.max(from, index * PIECE_OFFSETS), Math.min(end, (index + 1) * PIECE_OFFSETS)]
 }

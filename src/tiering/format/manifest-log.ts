@@ -50,7 +50,7 @@ export async function lastManifestNumberIn(bucket: Bucket, from = 0): Promise<nu
 }
 
 /**
- * Reads the newest manifest and its history list, but not its `SnapshotBase`.
+ * Reads the newest manifest and its list of history segments, but not the snapshot's segment list.
  * @param known an earlier result, which is returned if there is no newer manifest
  * @throws BucketError; MqError storeTooNew
  */
@@ -72,7 +72,7 @@ export async function readLatestManifest(
   }
 }
 
-/** @throws BucketError; MqError storeTooNew */
+/** Reads the manifest with this number. @throws BucketError; MqError storeTooNew */
 export async function readManifest(bucket: Bucket, number: number): Promise<TierManifest> {
   const { format, ...manifest } = await readDocument<TierManifest & { format: number }>(
     bucket,
@@ -82,7 +82,7 @@ export async function readManifest(bucket: Bucket, number: number): Promise<Tier
   throw new MqError('storeTooNew', `${bucket.url} has format ${format}, which needs a newer TernMQ`)
 }
 
-/** @throws BucketError */
+/** Reads a manifest's list of history segments. @throws BucketError */
 export async function readHistory(
   bucket: Bucket,
   { history }: TierManifest,
@@ -90,7 +90,7 @@ export async function readHistory(
   return history === undefined ? [] : readDocument(bucket, history)
 }
 
-/** @throws BucketError */
+/** Reads and decodes a JSON document from the bucket. @throws BucketError */
 export async function readDocument<Value>(bucket: Bucket, key: string): Promise<Value> {
   const content = await bucket.get(key)
   const value = content && decodeDocument<Value>(content)
@@ -109,7 +109,7 @@ export async function writeManifest(bucket: Bucket, manifest: TierManifest): Pro
   return isOwn && (await lastManifestNumberIn(bucket, manifest.number)) <= manifest.number
 }
 
-/** Reads the directory at the end of a segment. @throws BucketError */
+/** Reads the table of contents at the end of a segment in the bucket. @throws BucketError */
 export async function readDirectory(
   bucket: Bucket,
   key: string,

@@ -7,7 +7,7 @@ import { type LoadedManifest, listedKeysOf } from './tier-manifest.ts'
 
 const PARALLEL_READS = 4
 
-/** Finds the keys of member segments, which only their volumes list. Reads each volume once. */
+/** Finds the object keys of the segments inside volumes, which no manifest lists. Reads each volume once. */
 export class VolumeMemberKeys {
   readonly #bucket: Bucket
   readonly #localSegments: Segments | undefined

@@ -15,14 +15,14 @@ export interface SegmentCheckParts {
   readonly bucket: Bucket
   /** The sizes of all objects in the bucket, by key. */
   readonly listed: ReadonlyMap<string, number>
-  /** Whether to read all content, and not only the directory. */
+  /** Whether to read the whole segment, and not only its table of contents. */
   readonly isFull: boolean
   readonly onRead?: (bytes: number) => Promise<void> | void
 }
 
 /**
  * Checks a segment in the bucket, or a volume with its members.
- * @returns no segment if its directory is lost
+ * @returns a result without a segment if the table of contents is lost
  * @throws BucketError
  */
 export async function checkSegment(
@@ -91,7 +91,7 @@ function blockRowsOf(
   return rows.filter((row) => !row || (row.end > from && row.from < end))
 }
 
-/** Returns a reader for ascending pieces of an object, which fetches large chunks. A damaged piece is undefined. */
+/** Returns a function that reads an object's blocks in ascending order, in large chunks. Damage gives undefined. */
 function pieceReaderOf(
   { bucket, onRead }: SegmentCheckParts,
   key: string,

@@ -1,4 +1,4 @@
-// Volume directories and snapshot bases index other objects, so each has a second copy in the bucket: its spare.
+// Objects that list other objects (for volumes and snapshots) have a second copy in the bucket, called a spare.
 import { type Bucket, bodyOf } from '../../base/bucket.ts'
 import { encodeDocument } from './document.ts'
 import { ObjectFault, orFault, readDirectory, readDocument } from './manifest-log.ts'
@@ -8,7 +8,7 @@ export function spareKeyOf(key: string): string {
   return key.replace(/-(list|volume)-/, '-spare-')
 }
 
-/** Returns the keys of the spare copies for a manifest. The bucket may lack them until the next sweep. */
+/** Returns the keys of the backup copies that a manifest should have. The next cleanup writes any missing ones. */
 export function spareKeysOf({ base, history, manifest: { snapshot } }: LoadedManifest): string[] {
   const volumes = [...history, ...(base?.segments?.segments ?? [])].flatMap(({ object }) =>
     object?.includes('-volume-') ? object : [],
@@ -42,7 +42,7 @@ export async function readSpare<Value>(bucket: Bucket, key: string): Promise<Val
   return read instanceof ObjectFault ? undefined : read
 }
 
-/** @throws BucketError */
+/** Reads a snapshot's segment list and queue start offsets (`SnapshotBase`). @throws BucketError */
 export async function readBase(bucket: Bucket, { base }: Snapshot): Promise<SnapshotBase> {
   const read = await orFault(readDocument<SnapshotBase>(bucket, base))
   const found = read instanceof ObjectFault ? await readSpare<SnapshotBase>(bucket, base) : read

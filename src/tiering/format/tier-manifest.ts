@@ -35,20 +35,20 @@ export interface HistoryEntry extends ManifestEntry {
 export interface Snapshot {
   /** Wall clock time at which the snapshot was taken. */
   readonly atMs: number
-  /** The store's folder, for operators. Its last parts show whether it is a shard or a member of `--replicas`. */
+  /** Path of the store's folder. Its last components show whether the store is a shard or a `--replicas` member. */
   readonly rootDir: string
   readonly isRaftMember: boolean
   /** Whether a later owner continued the log from before this snapshot's end, so that the two logs differ. */
   readonly isOutdated?: boolean
-  /** Whether password hashes are encrypted. If not, later snapshots do not reuse this one's file objects. */
+  /** Whether password hashes are encrypted. If not, later snapshots upload this snapshot's files again. */
   readonly hidesHashes?: boolean
-  /** The snapshot's position among the table changes. Undefined in a Raft group, and in older buckets. */
+  /** Which metadata table changes the snapshot includes. Undefined in a Raft group, and in older buckets. */
   readonly cut?: TableSnapshotPosition | undefined
   /** The local-only topics whose messages were left out of the snapshot. */
   readonly withheld?: readonly string[] | undefined
   readonly log: ArchivedLog
   readonly files: readonly ArchivedFile[]
-  /** Key of the object with the snapshot's `SnapshotBase`. */
+  /** Key of the object with the snapshot's segment list and queue start offsets (`SnapshotBase`). */
   readonly base: string
 }
 
@@ -69,7 +69,7 @@ export interface StoredObject {
 
 export interface LogPiece extends StoredObject {
   readonly from: number
-  /** The local-only topics whose messages were left out. Set whenever the piece can differ from the log. */
+  /** The local-only topics whose messages were left out. Defined whenever this upload may differ from the log. */
   readonly withheld?: readonly string[]
 }
 
@@ -86,13 +86,13 @@ export interface ArchivedFile {
 
 export type Extent = readonly [key: string, at: number, bytes: number]
 
-/** The large part of a snapshot, which changes only with the segments. */
+/** The large, rarely changing part of a snapshot: its segment list, deleted topics and queue start offsets. */
 export interface SnapshotBase extends Pick<SavedLog, 'deletedTopics' | 'queueStarts'> {
   /** The store's segment list. Undefined if the store has never sorted its log into segments. */
   readonly segments?: SegmentList | undefined
-  /** Uploaded copies of the segments that are not part of the history, by name. A restore downloads them. */
+  /** Segments uploaded only for this snapshot, and not as long-term history, by name. A restore downloads them. */
   readonly copies: Readonly<Record<string, SegmentCopy>>
-  /** Which copies are filtered stand-ins, by the name of the segment they replace. Only the next owner reads this. */
+  /** Segment copies without local-only topics, by the name of the original. Lets the next owner reuse them. */
   readonly standIns?: Readonly<Record<string, SavedStandIn>> | undefined
 }
 
@@ -130,7 +130,7 @@ export function manifestNumberOf(key: string): number | undefined {
   return /^manifests\/\d{16}$/.test(key) ? Number(key.slice(MANIFESTS_PREFIX.length)) : undefined
 }
 
-/** @param unique 16 hexadecimal digits */
+/** Builds the key of a new object in the bucket. @param unique 16 hexadecimal digits */
 export function objectKeyOf(epoch: number, kind: ObjectKind, unique: string): string {
   return `${OBJECTS_PREFIX}${String(epoch).padStart(8, '0')}-${kind}-${unique}`
 }
@@ -141,7 +141,7 @@ export function epochOf(key: string): number | undefined {
   return digits === undefined ? undefined : Number(digits)
 }
 
-/** Returns the keys that a manifest lists directly. `VolumeMemberKeys` adds those of volume members. */
+/** Returns the object keys that a manifest lists directly, without those of the segments inside volumes. */
 export function listedKeysOf({ base, history, manifest }: LoadedManifest): Set<string> {
   const { snapshot } = manifest
   const keys = [

@@ -6,7 +6,7 @@ import type { Segment } from '../../store/segments/run.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import { writeSpare } from '../format/spares.ts'
 import type { HistoryEntry } from '../format/tier-manifest.ts'
-import { planFold } from './fold-plan.ts'
+import { planVolumeMerge } from './fold-plan.ts'
 import { hasDeletedRuns } from './history-entries.ts'
 import { extractFirstMember, salvageVolume } from './unfold.ts'
 import { VolumeWriter } from './volume-writer.ts'
@@ -23,13 +23,13 @@ interface HistoryMaintenanceParts {
   readonly log: Logger
   readonly bucket: Bucket
   readonly settings: { readonly deleteDelayMs: number; readonly runsMax: number }
-  /** Whether the last sweep found an object missing from the bucket. */
+  /** Whether the last listing of the bucket found the object with this key to be missing. */
   readonly isLost: (key: string | undefined) => boolean
   /** Uploads a volume, and returns its object key. */
   readonly uploadVolume: (file: File, bytes: number) => Promise<string>
 }
 
-/** New history entries for the same records. The owner publishes them before it adopts them, so a crash is safe. */
+/** The result of merging or splitting volumes. The owner publishes it before using it, so that a crash is safe. */
 export interface Regrouping {
   readonly old: readonly Segment[]
   readonly entries: readonly HistoryEntry[]
@@ -37,10 +37,10 @@ export interface Regrouping {
 
 /** Keeps the history small: merges segments into volumes to save memory, and picks mostly dead ones to rewrite. */
 export class HistoryMaintenance {
-  /** Key of the last uploaded volume, which a later manifest may still list. */
+  /** Object key of the last uploaded volume. It must not be deleted, because the next manifest may list it. */
   volumeKey: string | undefined
   readonly #parts: HistoryMaintenanceParts
-  /** When to rewrite each segment that has much dead content, by name. Most of them expire before that. */
+  /** When each segment with much garbage is due for a rewrite, by name. Most segments expire before then. */
   #rewriteDueMs = new Map<string, number>()
   /** Segments that were taken out of a volume that was due for a rewrite. They are rewritten without delay. */
   readonly #extractedMembers = new Set<string>()
@@ -55,7 +55,7 @@ export class HistoryMaintenance {
     this.#parts = parts
   }
 
-  /** Chooses a segment in the bucket to rewrite, because it is mostly dead or has a deleted topic. */
+  /** Chooses a segment in the bucket to rewrite, because it is mostly garbage or has records of a deleted topic. */
   segmentToRewrite(liveBytes: ReadonlyMap<Segment, number>): Segment | undefined {
     const { settings, store } = this.#parts
     const nowMs = store.clock.monoMs()
@@ -79,16 +79,16 @@ export class HistoryMaintenance {
     return plain
   }
 
-  /** Returns a finished regrouping, which must be published at once. If there is none, starts the next one. */
+  /** Returns a finished merge or split of volumes, to be published at once. If there is none, starts the next one. */
   pollRegrouping(): Regrouping | undefined {
     const ready = this.#finishedRegrouping
     this.#finishedRegrouping = undefined
     if (ready && ready.mark === fingerprintOf(ready.old)) return ready
-    if (!this.#isBusy) this.#beginNext()
+    if (!this.#isBusy) this.#beginNextRegrouping()
     return undefined
   }
 
-  #beginNext(): void {
+  #beginNextRegrouping(): void {
     const { bucket, isLost, settings, store } = this.#parts
     const [{ all }, volume] = [store.segments, this.#dueVolume]
     this.volumeKey = undefined
@@ -97,7 +97,7 @@ export class HistoryMaintenance {
       (each) => each.members && each.isRemote && isLost(each.object) && !this.#isPostponed(each),
     )
     if (lost) {
-      // Postpone the next attempt: the volume stays in the history if one of its members is lost too.
+      // Retry this lost volume only later, because it stays listed if one of its member segments is lost too.
       this.#postpone([lost])
       return void this.#runRegrouping([lost], () => salvageVolume(bucket, lost))
     }
@@ -112,7 +112,7 @@ export class HistoryMaintenance {
         !hasDeletedRuns(each) &&
         !this.#isPostponed(each),
     )
-    const old = planFold(
+    const old = planVolumeMerge(
       sound,
       settings.runsMax,
       Math.min((store.diskSpace().freeBytes * FREE_SPACE_FRACTION) / ROW_BYTES, ROWS_MAX),

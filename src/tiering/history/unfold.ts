@@ -31,7 +31,7 @@ export async function extractFirstMember(
   return [...entries, ...historyEntriesOf(volume, { runs: runsOutside(runs, own) })]
 }
 
-/** Returns the history before a log offset. A volume that reaches beyond it is replaced by its earlier members. */
+/** Returns the bucket's segments before a log offset. A volume that reaches past it is split into its members. */
 export async function historyUpTo(
   bucket: Bucket,
   history: readonly HistoryEntry[],
@@ -66,7 +66,7 @@ export async function salvageVolume(bucket: Bucket, volume: Segment): Promise<Hi
   return [...intact.flatMap(({ entries }) => entries), ...historyEntriesOf(volume, { runs })]
 }
 
-/** Replaces lost volumes by their members, using the spare copies. Returns the same list if none was replaced. */
+/** Replaces lost volumes by their member segments, read from backup copies. Returns the same list if none is lost. */
 export async function withoutLostVolumes<Entry extends ManifestEntry>(
   bucket: Bucket,
   entries: readonly Entry[],
@@ -112,7 +112,7 @@ async function extractMember(
   const byQueue = groupedBy(written, queueOf)
   const taken: Run[] = []
   for (const run of runs) {
-    // Skip older runs, which belong to a deleted topic of the same name.
+    // Skip the member's runs that are older than the volume's: they belong to a deleted topic of the same name.
     const own = (byQueue.get(queueOf(run)) ?? []).filter(
       ({ lastPosition }) => lastPosition >= run.firstPosition,
     )

@@ -12,7 +12,6 @@ import { directoryOf, type SegmentDirectory } from '../../store/segments/segment
 import { logEndOf } from '../../store/segments/segment-files.ts'
 import {
   encodePage,
-  GROUP_VALUES,
   isPageIntact,
   PAGE_VALUES,
   pageOf,
@@ -20,11 +19,12 @@ import {
   ROW_VALUES,
   rowValues,
   tableEnd,
+  VALUES_PER_REQUEST_MAX,
   valueIn,
 } from '../../store/segments/segment-format.ts'
 import { memberRow } from '../../store/segments/volume.ts'
 
-/** A volume keeps every eighth fence (sampled lookup table value) of each member segment. */
+/** A volume keeps every eighth of each member segment's lookup table samples (fences), to save memory. */
 const FENCE_STEP = 8
 
 /** Writes a volume: one index over several segments in the bucket (docs/internals/tiering.md#volumes). */
@@ -45,7 +45,7 @@ export class VolumeWriter {
     this.#file = file
   }
 
-  /** @throws MqError busy; the disk's error */
+  /** Writes the volume that indexes these segments. @throws MqError busy; the disk's error */
   async write(folded: readonly Segment[]): Promise<{ entry: ManifestEntry; directory: SegmentDirectory }> {
     const { clock, segments } = this.#store
     const [name, slices, chosen] = [this.#name, new WorkSlices(clock), new Set(folded)]
@@ -105,8 +105,8 @@ export class VolumeWriter {
       firstStoredMs: chain.find((run) => run.bytes > 0)?.firstStoredMs ?? 0,
       ...{ bytes, lastStoredMs, firstBlock, endBlock: this.#times.length },
     })
-    while (this.#unwrittenValues.length >= GROUP_VALUES)
-      await this.#writePages(this.#unwrittenValues.splice(0, GROUP_VALUES))
+    while (this.#unwrittenValues.length >= VALUES_PER_REQUEST_MAX)
+      await this.#writePages(this.#unwrittenValues.splice(0, VALUES_PER_REQUEST_MAX))
   }
 
   async #writeTimes(count: number): Promise<void> {
@@ -119,9 +119,12 @@ export class VolumeWriter {
 
   async #copyTable(tableAt: number): Promise<void> {
     const table = { at: tableAt, valueCount: this.#times.length * ROW_VALUES }
-    const group = Buffer.alloc(tableEnd({ at: 0, valueCount: GROUP_VALUES }))
-    for (let first = 0; first < table.valueCount; first += GROUP_VALUES) {
-      const [groupAt, end] = [pageOf(table, first).at, Math.min(first + GROUP_VALUES, table.valueCount)]
+    const group = Buffer.alloc(tableEnd({ at: 0, valueCount: VALUES_PER_REQUEST_MAX }))
+    for (let first = 0; first < table.valueCount; first += VALUES_PER_REQUEST_MAX) {
+      const [groupAt, end] = [
+        pageOf(table, first).at,
+        Math.min(first + VALUES_PER_REQUEST_MAX, table.valueCount),
+      ]
       const values: number[] = []
       await this.#file.read(group, groupAt)
       for (let from = first; from < end; from += PAGE_VALUES) {

@@ -27,9 +27,9 @@ export class BucketOwnership {
   readonly #identity: SavedTierIdentity
   readonly #ownerId: string
   #isElected = false
-  #isProbed = false
+  #isBucketTested = false
   #isOwner = false
-  /** The end of the log when this replica first polled the bucket. */
+  /** The end of this replica's log when it first polled the bucket. */
   #followedFrom: number | undefined
 
   constructor(parts: BucketOwnershipParts) {
@@ -48,18 +48,18 @@ export class BucketOwnership {
     const granted = ['', known.grant, known.storeId].includes(grant)
       ? known
       : { ...known, grant, isReplaced: false }
-    // Add this owner id now: a slave with this master's messages must know it, even if it misses the bucket claim.
+    // Record this broker's owner id now, so that a slave that takes over knows it even if it misses the claim.
     const claim = granted.owners.length > 0 ? this.#withOwnId(granted) : granted
     if (claim !== tierState.claim) tierState.set(claim)
     return claim
   }
 
-  /** Updates the store's saved `TierIdentity`. Called at a replica each time it polls the bucket. */
+  /** Updates the store's saved relation to the bucket (`TierIdentity`). Called each time a replica polls the bucket. */
   follow(isSlave: boolean, published: LoadedManifest | undefined): void {
     const { store, tierState } = this.#parts.broker
     const seat = this.#identity
     this.#followedFrom ??= store.log.end
-    // A store in a new folder stops counting as a copy once it replicates messages from the bucket's owner.
+    // A store that was copied to a new folder counts as a group member once it replicates from the bucket's owner.
     const isInGroup =
       published &&
       this.sharedEndWith(published) === Number.POSITIVE_INFINITY &&
@@ -88,8 +88,8 @@ export class BucketOwnership {
     const { broker, bucket, isSingleWriter, random } = this.#parts
     const claim = this.lead()
     const validEnd = await this.#checkClaim(last, claim)
-    if (!this.#isProbed) await probeBucket(bucket, random, isSingleWriter)
-    this.#isProbed = true
+    if (!this.#isBucketTested) await probeBucket(bucket, random, isSingleWriter)
+    this.#isBucketTested = true
     const own = { id: this.#ownerId }
     // Commit the owner id first, so that the next leader knows it. A leader without a quorum fails here.
     if (claim.owners.length === 0) this.#saveClaim(this.#withOwnId(claim))

@@ -8,7 +8,7 @@ export interface BucketClaimant {
   readonly isCopy: boolean
   readonly wasSlave: boolean
   readonly isElected: boolean
-  /** The highest `logEnd` of the store's segments in the bucket; 0 if there are none. */
+  /** The log offset up to which the store's segments in the bucket were sorted; 0 if there are none. */
   readonly remoteEnd: number
   /** Whether the broker's log has the last bytes of the archived log. Undefined if the log begins after them. */
   readonly hasTail: boolean | undefined
@@ -46,7 +46,7 @@ export function evaluateClaim(
   if (storeId !== claim.storeId) return 'replaced'
   if (isCopy) return 'copied'
   if (sharedEnd === undefined) return 'superseded'
-  // After a failover, require only the history: the end of the archive may be lost, like the end of the log.
+  // After a failover, the log need only reach the uploaded segments: a failover may lose the archived log's end.
   const neededEnd = Math.max(
     highestLogEndOf(published.history),
     wasSlave || isElected ? 0 : archiveEndOf(published),
@@ -61,7 +61,7 @@ function sharedEndOf(
 ): number | undefined {
   const known = claim.owners.find(({ id }) => id === manifest.owner)
   if (known) return known.until ?? Number.POSITIVE_INFINITY
-  // Accept an unknown owner in these cases: a slave or a snapshot can have missed the master's last start.
+  // An unknown owner is accepted after a restore or a slave's promotion: both can miss the master's last start.
   const continues = claim.grant === manifest.storeId ? hasTail : wasSlave && hasTail !== false
   return continues ? claim.owners[0]?.until : undefined
 }

@@ -3,7 +3,7 @@ import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { type ManifestSurvey, surveyManifests } from './survey.ts'
 
-/** Opens a broker name's folder in the bucket, or the whole prefix for ''. The caller closes all opened folders. */
+/** Opens a broker group's folder in the bucket, or the bucket's root for ''. The caller closes it. */
 export type OpenFolder = (folder: string) => Bucket
 
 export interface BrokerFolder {
@@ -71,7 +71,7 @@ function parseStoreDir(rootDir: string): { shard: string | undefined; isMember: 
   return { shard, isMember: member !== undefined }
 }
 
-/** Whether a folder is a shard's. One without a snapshot counts, so that a restore does not silently skip it. */
+/** Whether a bucket folder belongs to a shard. True if it has no snapshot, so that a restore does not skip it. */
 function isShard({ survey }: BrokerFolder): boolean {
   const snapshot = survey.manifest?.snapshot
   return !snapshot || parseStoreDir(snapshot.rootDir).shard !== undefined

@@ -36,8 +36,7 @@ export async function fenceOwner(
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     survey = await surveyManifests(bucket, survey)
     const { history, manifest: last } = await continued(survey)
-    // Find the highest epoch in the keys: a lost manifest may have had a later one, whose objects no sweep would
-    // delete.
+    // Take the highest epoch from the object keys: a lost manifest may have had a later one than any still readable.
     const keys = last === survey.manifest && !survey.fault ? [] : [...(await objectSizesIn(bucket)).keys()]
     const next = {
       ...last,
@@ -55,7 +54,7 @@ export async function fenceOwner(
   )
 }
 
-/** Uploads a history list, and returns the (not yet written) manifest with that list's key. */
+/** Uploads a list of history segments, and returns a manifest that refers to it. The manifest is not written yet. */
 export async function withHistory(
   { bucket, random }: FenceParts,
   manifest: TierManifest,
@@ -67,7 +66,7 @@ export async function withHistory(
   }
 }
 
-/** Writes a store's `TierIdentity` with a grant, which lets its broker claim the bucket. */
+/** Writes the permission to claim the bucket into a store's `TierIdentity` file. */
 export function writeTierIdentity(
   disk: Disk,
   rootDir: string,

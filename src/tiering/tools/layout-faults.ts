@@ -12,7 +12,7 @@ export function archiveGapsIn({ end, fileBytes, files, pieces }: ArchivedLog): R
     .flatMap(({ start }) => covered.outside({ from: start, end: Math.min(start + fileBytes, end) }))
 }
 
-/** Describes the queue offsets that two runs both have. Each text begins with an object key. */
+/** Returns one problem text for each range of queue offsets that two runs both cover. */
 export function overlapsIn(segments: readonly Segment[]): string[] {
   const furthest = new Map<string, Run>()
   const faults: string[] = []

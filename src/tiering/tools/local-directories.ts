@@ -10,7 +10,7 @@ import type { SegmentDirectory } from '../../store/segments/segment-directory.ts
 import { directoryCopyPath } from '../../store/segments/segment-files.ts'
 import { rangeText } from './layout-faults.ts'
 
-/** Returns a function that lists a lost segment's queue ranges, from its directory copy in a local store. */
+/** Returns a function that lists a lost segment's queue ranges, from a local copy of its table of contents. */
 export function describeFromStores(
   disk: Disk,
   config: BackupSettings,

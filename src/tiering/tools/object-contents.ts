@@ -19,7 +19,7 @@ export interface BucketObjects {
   readonly sizes: ObjectSizes
 }
 
-/** @param what describes the object's content in error messages */
+/** Returns a bucket object as a source for a restore. @param what names its content in error messages */
 export function objectContent(
   objects: BucketObjects,
   { bytes, crc, key }: StoredObject,

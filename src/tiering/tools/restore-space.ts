@@ -8,7 +8,7 @@ import { writableLogDirs } from '../../store/store-settings.ts'
 /** Estimated size of the queue and key indexes, as a fraction of the data: a snapshot has no message count. */
 const INDEX_FRACTION = 0.1
 
-/** @throws MqError notWritable */
+/** Checks that the disk has room for the restore. @throws MqError notWritable */
 export function checkSpace(disk: Disk, config: BackupSettings, restoredBytes: number): void {
   const dirs = writableLogDirs(config.storeAt(''))
   const existing = (dir: string): string =>

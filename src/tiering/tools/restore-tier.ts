@@ -30,7 +30,7 @@ import { type ManifestSurvey, surveyManifests } from './survey.ts'
 
 export interface TierRestoreOptions extends RestoreRunOptions {
   readonly open: OpenFolder
-  /** The brokers to restore, or base names of sharded brokers. Default: the only machine in the bucket. */
+  /** Names of the brokers to restore; a sharded broker's name selects all shards. Default: the bucket's only broker. */
   readonly brokerNames?: readonly string[]
   readonly isDryRun?: boolean
   readonly isSingleWriter?: boolean
@@ -170,7 +170,7 @@ class TierRestore {
       : this.#plan(plan, published, plan.store.dir)
   }
 
-  /** Checks that this restore still has the bucket. After damage, drops lost history and outdates the snapshot. */
+  /** Checks that this restore still owns the bucket. After damage, drops lost segments and marks the snapshot stale. */
   async #confirmOwnership(
     { bucket, published, source }: StoreRestorePlan,
     isDamaged: boolean,
@@ -193,9 +193,7 @@ class TierRestore {
       )
   }
 
-  /**
-   * Lets the restored store claim the bucket. The claim table gets the grant too: another Raft member may lead first.
-   */
+  /** Lets the restored store claim the bucket. Also writes that to a replicated table, as another member may lead. */
   #writeGrant(disk: Disk, { published: { manifest }, source, store }: StoreRestorePlan): void {
     const { rootDir } = this.#options.config.storeAt(store.dir)
     const { formerIds, owner, storeId: grant } = manifest
@@ -223,9 +221,7 @@ class TierRestore {
   }
 }
 
-/**
- * Copies the first store's users for the NameServer of shards or members: it has no snapshot, and would refuse clients.
- */
+/** Gives the NameServer a copy of the first store's users. It has no snapshot, and would otherwise refuse clients. */
 function withNameServerUsers(stores: readonly SourceStore[]): readonly SourceStore[] {
   if (stores.some(({ dir }) => dir === '')) return stores
   const users = stores[0]?.files.filter(({ path }) => path.startsWith('auth/')) ?? []

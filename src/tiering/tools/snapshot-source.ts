@@ -1,6 +1,6 @@
 import type { AcceptedDamage } from '../../backup/accepted-damage.ts'
 import type { Job } from '../../backup/job.ts'
-import { isBelow } from '../../backup/manifest.ts'
+import { isSafeRelativePath } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
 import {
   type ChunkConsumer,
@@ -33,7 +33,7 @@ import { objectSizesIn } from './survey.ts'
 /** The snapshot of a manifest as the source of a restore. */
 export class SnapshotSource {
   readonly snapshot: Snapshot
-  /** Objects whose directory could not be read. */
+  /** Keys of the segment objects whose table of contents could not be read. */
   readonly lost = new Set<string>()
   readonly #objects: BucketObjects
   readonly #base: SnapshotBase
@@ -52,7 +52,7 @@ export class SnapshotSource {
     this.#history = history
   }
 
-  /** @throws MqError notFound, storeUnreadable; BucketError */
+  /** Reads a manifest's snapshot from the bucket. @throws MqError notFound, storeUnreadable; BucketError */
   static async read(
     bucket: Bucket,
     job: Job,
@@ -63,7 +63,7 @@ export class SnapshotSource {
     const base = await usableBase(bucket, snapshot, history, damage)
     const isSafe =
       snapshot.files.every(
-        (file) => isBelow(file) && STATE_DIRS.some((dir) => file.path.startsWith(`${dir}/`)),
+        (file) => isSafeRelativePath(file) && STATE_DIRS.some((dir) => file.path.startsWith(`${dir}/`)),
       ) && [...history, ...(base.segments?.segments ?? [])].every(({ name }) => isSegmentName(name))
     if (!isSafe)
       throw new MqError('storeUnreadable', `the snapshot in ${bucket.url} names files outside of a store`)
@@ -92,13 +92,13 @@ export class SnapshotSource {
     }
   }
 
-  /** The directories of history segments that are newer than the snapshot. The broker needs them at its first start. */
+  /** The tables of contents of bucket segments newer than the snapshot. The restored broker needs them to start. */
   get newerDirectories(): SourceFile[] {
     const names = new Set(this.#base.segments?.segments.map(({ name }) => name))
     return this.#history.filter(({ name }) => !names.has(name)).map((entry) => this.#fileOf(entry))
   }
 
-  /** Finds segment objects that no readable list has. Only a volume lists its members, so some may be obsolete. */
+  /** Finds the segment objects that no readable manifest or volume lists. Some of them may be obsolete. */
   async #findOrphans(): Promise<string[]> {
     const { bucket, sizes } = this.#objects
     const named = await mapConcurrently(this.#history, DOWNLOADS, async (entry) => {
@@ -140,7 +140,7 @@ export class SnapshotSource {
   }
 }
 
-/** Reads a snapshot's base. If both it and its spare copy are lost, builds a substitute from the history. */
+/** Reads a snapshot's segment list. If both copies are lost, builds a substitute from the history segments. */
 async function usableBase(
   bucket: Bucket,
   snapshot: Snapshot,
@@ -168,7 +168,7 @@ async function usableBase(
   }
 }
 
-/** @throws MqError notFound */
+/** Returns a manifest's snapshot. @throws MqError notFound if there is none */
 export function snapshotOf(bucket: Bucket, manifest: TierManifest | undefined): Snapshot {
   if (manifest?.snapshot) return manifest.snapshot
   throw new MqError(

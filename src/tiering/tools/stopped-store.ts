@@ -61,7 +61,7 @@ export class StoppedStore {
     return highestLogEndOf(this.history)
   }
 
-  /** The runs with messages in these segments. */
+  /** Returns the non-empty runs of these segments. */
   runsOf(entries: readonly ManifestEntry[]): Run[] {
     const deletedTopics = deletedTopicsIn(this.#disk, this.settings.rootDir)
     const segments = new OfflineSegments(this.#disk, this.settings, { entries, deletedTopics })
@@ -91,7 +91,7 @@ export class StoppedStore {
     return typeof verdict === 'number' ? verdict : 0
   }
 
-  /** Makes the broker keep the files of these segments, and upload them again. */
+  /** Marks these segments as not uploaded, so that the broker keeps their files and uploads them again. */
   forgetObjects(entries: readonly ManifestEntry[]): void {
     if (entries.length === 0) return
     const chosen = new Set(entries)

@@ -18,13 +18,13 @@ import { rangesOutside, rangeText } from './layout-faults.ts'
 import type { StoppedStore } from './stopped-store.ts'
 import { objectSizesIn } from './survey.ts'
 
-/** Manifest numbers that a repair skips, as replicas may have seen lost ones. A broker needs years for so many. */
+/** A repair raises the manifest number by this much, to get past any lost manifest that replicas have seen. */
 const MANIFEST_NUMBER_GAP = 1_000_000_000
 
 export interface TakeOverPlan {
   /** The manifest and history that stay valid after the take-over. */
   readonly published: LoadedManifest
-  /** The damage because of which the store's history replaces the bucket's. Undefined if there is none. */
+  /** The damage that makes the take-over replace the bucket's segment list with the store's; undefined if none. */
   readonly fault: string | undefined
   /** Descriptions of the data that the take-over would give up. */
   readonly losses: readonly string[]
@@ -32,7 +32,7 @@ export interface TakeOverPlan {
   readonly local: readonly HistoryEntry[]
 }
 
-/** @throws MqError refused; BucketError */
+/** Plans how a stopped store takes over the bucket, and what that loses. @throws MqError refused; BucketError */
 export async function planTakeOver(folder: BrokerFolder, store: StoppedStore): Promise<TakeOverPlan> {
   const { bucket, survey } = folder
   const { history, manifest, number } = survey
@@ -58,7 +58,7 @@ export async function planTakeOver(folder: BrokerFolder, store: StoppedStore): P
   return { published, fault, losses, local: [] }
 }
 
-/** Describes the messages that a store would drop by adopting a history. */
+/** Describes the messages that a store would lose by switching to this list of bucket segments. */
 async function describeDroppedMessages(
   store: StoppedStore,
   bucket: Bucket,
@@ -94,7 +94,7 @@ function lossesOf(published: LoadedManifest, validEnd: number): string[] {
   ]
 }
 
-/** Plans a history from the store's intact objects: stores drop unlisted segments, and wait for listed lost ones. */
+/** Plans a new segment list for a damaged bucket: exactly those of the store's objects that are still intact. */
 async function planRepair(
   { bucket, name, survey }: BrokerFolder,
   store: StoppedStore,

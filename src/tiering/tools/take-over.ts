@@ -76,7 +76,7 @@ export async function takeOver(host: Host, order: TakeOverOptions): Promise<Take
   }
 }
 
-/** Returns the store folders that get the grant: with `--replicas` each member's, since any can lead next. */
+/** Returns the store folders that may claim the bucket. With `--replicas`, all members', since any can lead next. */
 function rootDirsOf(disk: Disk, config: BackupSettings, { dir, settings }: BackupSource): string[] {
   if (!dir.endsWith('replica-0')) return [settings.rootDir]
   const { rootDir } = config.storeAt(dir.replace(/\/?replica-0$/, ''))

@@ -19,14 +19,14 @@ import { archiveGapsIn, overlapsIn } from './layout-faults.ts'
 import { type BucketObjects, fileContent, pieceContent } from './object-contents.ts'
 import { objectSizesIn, surveyManifests } from './survey.ts'
 
-/** Maximum number of passes. A check is repeated because the owner may have deleted objects during it. */
+/** Maximum number of verification passes. Objects that the owner deletes during a pass can look like faults. */
 const ATTEMPTS_MAX = 5
 
 export interface TierVerifyOptions {
   readonly open: OpenFolder
-  /** The brokers to check, or base names of sharded brokers. Empty for all. */
+  /** Names of the brokers to check; a sharded broker's name selects all shards. Empty for all. */
   readonly brokerNames: readonly string[]
-  /** Whether to read all content, and not only object sizes and directories. */
+  /** Whether to read all content, and not only object sizes and the segments' tables of contents. */
   readonly isFull: boolean
   /** Describes the queue ranges of a lost segment, if a store on this machine knows them. */
   readonly describe?: (entry: ManifestEntry) => string | undefined
@@ -51,7 +51,7 @@ export async function verifyTier(job: Job, order: TierVerifyOptions): Promise<Ti
   return mapConcurrently(folders, 1, (folder) => new Verification(folder, job, order).run())
 }
 
-/** Describes the damaged spare copies. A missing one is no fault, because the next sweep writes it. */
+/** Describes the damaged backup copies of list objects. A missing one is no fault, because the owner rewrites it. */
 async function spareFaultsIn({ bucket, sizes }: BucketObjects, published: LoadedManifest): Promise<string[]> {
   const keys = [...new Set(spareKeysOf(published))].filter((key) => sizes.has(key))
   const faults = await mapConcurrently(keys, DOWNLOADS, async (key) => {

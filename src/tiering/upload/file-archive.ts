@@ -9,8 +9,8 @@ import type { ArchivedFile, Extent } from '../format/tier-manifest.ts'
 import { chunksOf, type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
 
-/** Changes below this size share one object per round. Files below it are always compared by their content. */
-const LARGE_BYTES = 1024 * 1024
+/** Files below this size are compared by content, and their changes are uploaded together in one object. */
+const LARGE_FILE_BYTES = 1024 * 1024
 /** A file with more extents (uploaded parts) is uploaded whole, because a restore needs a request for each. */
 const EXTENTS_MAX = 64
 /** Age from which a modification time is trusted: a file can change again within the timestamp's resolution. */
@@ -26,16 +26,14 @@ interface FileArchiveParts {
 
 interface SnapshotFile extends FilePart {
   readonly path: string
-  /**
-   * A fingerprint that stays equal while the file is unchanged. Only for large files and those with password hashes.
-   */
+  /** A fingerprint that changes with the file, to avoid rereading it. Only for large files and password files. */
   readonly stamp: string | undefined
   readonly hasHiddenHashes?: true | undefined
 }
 
 interface FileChange {
   readonly file: ArchivedFile & { readonly extents: Extent[] }
-  /** The end of the file that its extents do not cover yet, and that must be uploaded. */
+  /** The end of the file that earlier uploads do not cover, and that must be uploaded now. */
   readonly rest: FilePart
 }
 
@@ -61,7 +59,7 @@ export class FileArchive {
       .filter(({ path }) => !catalogue.isSecret(path))
       .map(({ bytes, file, path }): SnapshotFile => {
         const modifiedMs =
-          bytes >= LARGE_BYTES ? open.disk.statSync(`${rootDir}/${path}`)?.modifiedMs : undefined
+          bytes >= LARGE_FILE_BYTES ? open.disk.statSync(`${rootDir}/${path}`)?.modifiedMs : undefined
         const isSettled = modifiedMs !== undefined && clock.nowMs() - modifiedMs > MTIME_TRUSTED_AFTER_MS
         const read = async (target: Buffer, at: number): Promise<number> => {
           if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
@@ -84,8 +82,8 @@ export class FileArchive {
       this.#stamps.set(change.file, file.stamp)
       changes.push(change)
     }
-    const small = changes.filter(({ rest }) => rest.bytes > 0 && rest.bytes < LARGE_BYTES)
-    const large = changes.filter(({ rest }) => rest.bytes >= LARGE_BYTES)
+    const small = changes.filter(({ rest }) => rest.bytes > 0 && rest.bytes < LARGE_FILE_BYTES)
+    const large = changes.filter(({ rest }) => rest.bytes >= LARGE_FILE_BYTES)
     const groups = [small, ...large.map((each) => [each])].filter(({ length }) => length > 0)
     await mapConcurrently(groups, PARALLEL_UPLOADS, async (group) => {
       const { key } = await this.#parts.writer.parts(
@@ -101,7 +99,7 @@ export class FileArchive {
     this.files = changes.map(({ file }) => file)
   }
 
-  /** Encrypts a file's password hashes. That is costly, so for an unchanged file only stamp and size are returned. */
+  /** Encrypts a file's password hashes. Skips that costly work if the file is unchanged since the last upload. */
   async #withEncryptedHashes(
     cut: SnapshotFile,
     known: ArchivedFile | undefined,
@@ -154,7 +152,7 @@ export class FileArchive {
       (knownBytes === bytes || known.extents.length < EXTENTS_MAX)
     for await (const chunk of chunksOf([restOf(cut, knownBytes)])) hash.update(chunk)
     const sha256 = hash.digest('hex')
-    // Reuse the extents of a file with the same content: a rewritten table's old version becomes its .bak file.
+    // Reuse the upload of any file with the same content, as when a table's old version becomes its .bak file.
     return change(sha256, hasGrown ? known : this.files.find((file) => file.sha256 === sha256))
   }
 }

@@ -43,7 +43,7 @@ export class LocalTopicFilter {
     this.#deletions = new Map(isUsed ? [...store.deletions.all].filter(([, end]) => end > from) : [])
     this.#sharedBodies = store.queues.existing(QUEUES_TOPIC, 0) && new SharedBodies(store.confirmedEnd)
     this.#deletedLocal = deletedLocalTopics(policies)
-    // Retries continue after a topic's deletion, so filter all of them unless a new topic has the same name.
+    // Retries of a deleted local-only topic can still appear, so withhold them all unless the topic was recreated.
     for (const [topic, deletion] of this.#deletedLocal)
       if (!topics.get(topic) && (store.deletions.all.get(topic) ?? 0) <= deletion.logEnd)
         deletion.atMs = Number.POSITIVE_INFINITY
@@ -74,7 +74,7 @@ export class LocalTopicFilter {
     return origin !== undefined
   }
 
-  /** Returns the policy name of a record's origin topic: its "deleted" name if the record predates the deletion. */
+  /** Returns the name under which a record's topic policy is found: a special one if the topic was deleted since. */
   #policyNameFor({ bornTimestampMs, physicalOffset }: RecordScan, origin: string): string {
     const deletion = this.#deletedLocal.get(origin)
     const isOld = deletion && (physicalOffset < deletion.logEnd || bornTimestampMs <= deletion.atMs)
@@ -98,14 +98,14 @@ export class LocalTopicFilter {
   }
 }
 
-/** Returns the topics that the scanned record may be a copy from. A pop retry shows that only in its topic's name. */
+/** Returns the topics from which the scanned record may have been copied, such as the original topic of a retry. */
 function originsOf(topic: string): string[] {
   const named = ORIGIN_PROPERTIES.map((name) => properties.optionalText(name) ?? '')
   const group = properties.optionalText(PropertyName.TERN_RETRY_GROUP)
   const popped = [topic, ...named].filter(isRetryTopic).flatMap((retry) => {
     if (group !== undefined) return poppedTopicOf(group, retry)
     if (properties.find(PropertyName.FIRST_POP_TIME) < 0) return []
-    // Older releases did not store the group name, so try each separator as its end.
+    // Older releases did not store the consumer group, so try each separator as the end of its name.
     return Array.from(retry.matchAll(/[_+]/g), ({ index }) => retry.slice(index + 1))
   })
   return [...named, ...popped]
@@ -116,7 +116,7 @@ export function omitsUploadableTopic({ policies }: Broker, withheld: readonly st
   return withheld.some((topic) => !policies.of(topic).isLocal)
 }
 
-/** Call it before a snapshot. The returned callback forgets deleted local-only topics that left no copy in it. */
+/** Call it before a snapshot. Its callback forgets deleted local-only topics with no messages left to withhold. */
 export function prepareDeletedTopicCleanup(broker: Broker): (snapshot: Snapshot) => void {
   const { policies, scope } = broker
   const before = deletedLocalTopics(policies)

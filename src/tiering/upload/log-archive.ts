@@ -9,9 +9,9 @@ import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-wri
 import type { OpenFiles } from './open-files.ts'
 
 const PIECE_BYTES = 32 * 1024 * 1024
-/** Pieces below this size, which a slow log leaves in each round, are uploaded again as one when there are many. */
-const SMALL_BYTES = 512 * 1024
-const SMALL_COUNT_MAX = 64
+/** Uploaded log pieces below this size are merged into one object when a slowly growing log has left many. */
+const SMALL_PIECE_BYTES = 512 * 1024
+const SMALL_PIECES_MAX = 64
 
 /** The copy of the local log in the bucket. */
 export class LogArchive {
@@ -36,8 +36,9 @@ export class LogArchive {
       ({ from, withheld = [] }) => from >= minOffset && !omitsUploadableTopic(this.#broker, withheld),
     )
     const lastFileAt = files.startOf(kept.at(-1)?.from ?? 0)
-    const firstSmall = kept.findLastIndex(({ bytes, from }) => bytes >= SMALL_BYTES || from < lastFileAt) + 1
-    this.pieces = kept.length - firstSmall > SMALL_COUNT_MAX ? kept.slice(0, firstSmall) : kept
+    const firstSmall =
+      kept.findLastIndex(({ bytes, from }) => bytes >= SMALL_PIECE_BYTES || from < lastFileAt) + 1
+    this.pieces = kept.length - firstSmall > SMALL_PIECES_MAX ? kept.slice(0, firstSmall) : kept
     const uploaded = new RangeSet(this.pieces.map(({ bytes, from }) => ({ from, end: from + bytes })))
     return files.starts
       .filter((from) => from < end)

@@ -37,7 +37,7 @@ export class ObjectWriter {
     return key
   }
 
-  /** Like `writeDocument`, but also writes a spare copy. */
+  /** Uploads a value as a JSON document plus a backup copy, and returns its object key. */
   async writeDocumentWithSpare(value: unknown): Promise<string> {
     const key = await this.writeDocument(value)
     await writeSpare(this.#bucket, key, value)
@@ -62,7 +62,7 @@ export class ObjectWriter {
     return this.writePartsWithCrc(kind, parts, crc)
   }
 
-  /** Like `parts`, with a known checksum. The upload fails if the content does not match it. */
+  /** Uploads file parts as one object with a known checksum. The upload fails if the content does not match it. */
   async writePartsWithCrc(kind: ObjectKind, parts: readonly FilePart[], crc: number): Promise<StoredObject> {
     const bytes = parts.reduce((sum, part) => sum + part.bytes, 0)
     const key = this.#newKey(kind)

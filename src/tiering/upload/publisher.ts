@@ -20,9 +20,9 @@ import { SnapshotUploader } from './snapshot-uploader.ts'
 import { StandIns } from './stand-ins.ts'
 import { BucketSweeper } from './sweeper.ts'
 
-/** Size limit of one upload step. A step's files stay open, so their disk space is not freed before it ends. */
-const STEP_BYTES = 512 * 1024 * 1024
-const STEP_FILES = 64
+/** Size limit of one upload step, because the step keeps its files open, which delays freeing their space. */
+const UPLOAD_STEP_BYTES = 512 * 1024 * 1024
+const UPLOAD_STEP_FILES = 64
 
 interface BucketPublisherParts {
   readonly broker: Broker
@@ -126,7 +126,7 @@ export class BucketPublisher {
   }
 
   /**
-   * Publishes the segments that may be deleted locally. The store must have adopted all published history.
+   * Adds uploaded segments to the bucket's manifest. The store must already have all that the manifest lists.
    * @returns whether more segments are waiting
    */
   async publishHistory(): Promise<boolean> {
@@ -144,7 +144,7 @@ export class BucketPublisher {
     const basis = { segments: segments.all, rest: `${log.minOffset} ${[...deletions.all].join()}` }
     const isSame = basis.segments === this.#historyInputs?.segments && basis.rest === this.#historyInputs.rest
     const { entries = [], old = [] } = this.maintenance.pollRegrouping() ?? {}
-    // The counts differ if this store could not adopt a volume change that it published itself.
+    // Compare the segment counts, because this store may have published a volume change but failed to apply it.
     const isAdopted =
       this.published.history.length === segments.all.filter(({ object }) => object !== undefined).length
     if (added.size > 0 || old.length > 0 || !isSame || !isAdopted) {
@@ -161,12 +161,12 @@ export class BucketPublisher {
     return step.length < waiting.length
   }
 
-  /** Whether new history could have transactional records whose commit markers are not in the archived log yet. */
+  /** Whether new segments may have transactional records whose commit markers the bucket's log copy still lacks. */
   get lacksCommitMarkers(): boolean {
     return this.#parts.broker.store.segments.decidedAt > (this.published.manifest.snapshot?.log.end ?? 0)
   }
 
-  /** Whether the store must first sort its log as far as the former owner. Until then, it uses obsolete objects. */
+  /** Whether this store has sorted less of its log than the former owner, and so still relies on obsolete objects. */
   get isBehind(): boolean {
     const { log, segments } = this.#parts.broker.store
     const { history, manifest } = this.published
@@ -232,8 +232,7 @@ export class BucketPublisher {
     let rules: ReturnType<typeof keeper.rules> | undefined
     return (segment) => {
       if (segment.isSuccessor || segment.object !== undefined) return true
-      // Compacted topics never become history: replicas compact separately, and mixed results could revive deleted
-      // keys.
+      // Never publish compacted segments: replicas compact separately, and mixing results could revive deleted keys.
       if (segment.logEnd > store.log.minOffset || segment.label === COMPACTED_CLASS) return false
       if (this.lacksCommitMarkers) return false
       rules ??= keeper.rules()
@@ -250,7 +249,7 @@ export class BucketPublisher {
     await this.#publish({ ...last, history, manifest: { ...manifest, history: key, sortedEnd } })
   }
 
-  /** Uploads one step of a snapshot's data in advance, if there is more than one step. Returns whether it did. */
+  /** Uploads one batch of a large backlog ahead of the snapshot that needs it. Returns false without such a backlog. */
   async #uploadAhead(): Promise<boolean> {
     const { host, store } = this.#parts.broker
     await this.#standIns.loadUploaded(this.#parts.bucket, this.published.base)
@@ -293,8 +292,8 @@ function fingerprintOf(snapshot: Snapshot): string {
 /** Returns the first items that fit into one upload step. */
 function itemsOfOneStep<Item>(items: readonly Item[], bytesOf: (item: Item) => number): Item[] {
   let bytes = 0
-  return items.slice(0, STEP_FILES).filter((item) => {
-    const fits = bytes < STEP_BYTES
+  return items.slice(0, UPLOAD_STEP_FILES).filter((item) => {
+    const fits = bytes < UPLOAD_STEP_BYTES
     bytes += bytesOf(item)
     return fits
   })

@@ -4,7 +4,7 @@ import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 
-/** Returns each queue's first offset in the log, unless a run ends there. A restore cannot derive it from the log. */
+/** Returns the start offsets of queues that a restore could derive neither from the log nor from segments. */
 export async function queueStartsOf(broker: Broker): Promise<QueueStart[]> {
   const { store } = broker
   const { sizes } = broker.retention

@@ -18,8 +18,8 @@ interface SegmentUploadsParts {
 export class SegmentUploads {
   readonly copies = new Map<Segment, SegmentCopy>()
   readonly #parts: SegmentUploadsParts
-  /** Segments whose upload was tried before. A retry checks for damage first, which may have caused the failure. */
-  readonly #attempted = new WeakSet<Segment>()
+  /** Segments whose upload was tried before. They are checked for damage before the next attempt. */
+  readonly #attemptedSegments = new WeakSet<Segment>()
 
   /** @param known the copies that an earlier owner uploaded, by segment name */
   constructor(parts: SegmentUploadsParts, known: Readonly<Record<string, SegmentCopy>>) {
@@ -30,12 +30,12 @@ export class SegmentUploads {
     }
   }
 
-  /** The segments that are not uploaded yet and may be, oldest first. */
+  /** The segments that may be uploaded but have not been yet, oldest first. */
   get missing(): Segment[] {
     return this.uploadableOf(this.#uncopied).sort((one, other) => one.logEnd - other.logEnd)
   }
 
-  /** The segments that must not be uploaded, because they may have messages of local-only topics (see `StandIns`). */
+  /** The segments that must not be uploaded, because they may have messages of local-only topics. */
   get withheld(): Segment[] {
     const missing = new Set(this.missing)
     return this.#uncopied.filter((segment) => !missing.has(segment))
@@ -81,7 +81,7 @@ export class SegmentUploads {
     const { disk, segments } = this.#parts
     const all = new Set(segments.all)
     for (const [segment, { isIntact, key }] of this.copies) {
-      // A segment that is not committed yet is not listed either, but still has its file.
+      // Also check for the file, because the store does not list a segment that is not committed yet.
       const isGone = !all.has(segment) && !disk.statSync(segments.remote.pathOf(segment))
       if (isGone || segment.object === key || (!isIntact && segments.damage.isIntact(segment)))
         this.copies.delete(segment)
@@ -90,9 +90,9 @@ export class SegmentUploads {
 
   async #upload(segment: Segment, part: FilePart): Promise<void> {
     const { segments, writer } = this.#parts
-    // Upload with the checksum from when the segment was written, because all replicas replace their own with it.
-    if (segment.writtenCrc !== undefined && !this.#attempted.has(segment)) {
-      this.#attempted.add(segment)
+    // Use the checksum from when the segment was written, so that a file damaged since cannot reach all replicas.
+    if (segment.writtenCrc !== undefined && !this.#attemptedSegments.has(segment)) {
+      this.#attemptedSegments.add(segment)
       this.copies.set(segment, {
         ...(await writer.writePartsWithCrc('segment', [part], segment.writtenCrc)),
         isIntact: true,

@@ -8,14 +8,14 @@ import type { LogBytes } from '../../store/commit-log/whole-records.ts'
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Finds the records of a log file whose bodies are shared by messages of queues, which a restore would lose without
- * them. Such records date from before the store had a local-only topic.
+ * Finds the log records whose bodies are referenced by messages of AMQP or JMS queues, and so must be uploaded for a
+ * restore. Such records date from before the store had a local-only topic.
  */
 export class SharedBodies {
   readonly #logEnd: number
   /** Log positions of the messages whose bodies are shared. */
   readonly #shared = new Set<number>()
-  /** All records from `#from` up to `#end` were read. */
+  /** Start of the log range that has been scanned for shared bodies. It ends at `#end`. */
   #from = Number.POSITIVE_INFINITY
   #end = 0
 

@@ -38,7 +38,7 @@ type Facts = Omit<SnapshotBase, 'copies'>
 /** Takes and uploads snapshots of the store, each consistent as of one moment between two turns. */
 export class SnapshotUploader {
   readonly #parts: SnapshotUploaderParts
-  /** The last uploaded `SnapshotBase`, and the inputs from which it was built. */
+  /** The last uploaded segment list of a snapshot (`SnapshotBase`), and the inputs from which it was built. */
   #lastBase:
     | (Pick<UploadedSnapshot, 'base'> & {
         readonly key: string
@@ -46,7 +46,7 @@ export class SnapshotUploader {
         readonly logStart: number
       })
     | undefined
-  /** The tables' `changeCount` at the last snapshot. */
+  /** The number of metadata table changes at the last snapshot. */
   #lastTableChangeCount: number | undefined
 
   constructor(parts: SnapshotUploaderParts) {
@@ -115,9 +115,7 @@ export class SnapshotUploader {
     }
   }
 
-  /**
-   * Numbers the tables' state for a snapshot. Unchanged tables keep their number, so an idle broker uploads nothing.
-   */
+  /** Returns a version number for the metadata tables. It stays while they do, so an idle broker uploads nothing. */
   #numberTableState(): TableSnapshotPosition | undefined {
     const { tableCopies, tierState } = this.#parts.broker
     const { claim } = tierState
@@ -158,7 +156,7 @@ export class SnapshotUploader {
     const isSame = last?.logStart === minOffset && last.facts.segments === manifest
     if (isSame && last.facts.deletedTopics.join() === deletedTopics.join()) return last.facts
     const queueStarts = await queueStartsOf(broker)
-    // Queue starts matter only for queues without records in the snapshot, and only these two events can move them.
+    // Give up if the log start passed the snapshot or a topic was deleted: only that can invalidate the queue starts.
     const known = new Map(deletedTopics)
     if (log.minOffset > writtenEnd || [...deletions.all].some(([topic, end]) => known.get(topic) !== end))
       throw new StoreChangedError('the queues have changed')

@@ -35,12 +35,12 @@ export class StandIns {
     return [...this.#byOriginal.values()].flatMap(({ files }) => files.map(({ copy }) => copy.key))
   }
 
-  /** The segments that need a stand-in and have none yet. */
+  /** The segments with local-only messages that have no filtered copy (stand-in) in the bucket yet. */
   get missing(): Segment[] {
     return this.#uploads.withheld.filter((segment) => !this.#byOriginal.has(segment))
   }
 
-  /** Loads the stand-ins that the former owner uploaded, once. Reads only their directories. */
+  /** Loads the filtered segment copies that the former owner uploaded, once. Reads only their tables of contents. */
   async loadUploaded(bucket: Bucket, base: SnapshotBase | undefined): Promise<void> {
     if (this.#hasLoaded || !base?.standIns) return
     const entries = new Map(base.segments?.segments.map((entry) => [entry.name, entry]))
@@ -59,7 +59,7 @@ export class StandIns {
     this.#hasLoaded = true
   }
 
-  /** Forgets the stand-ins that no later snapshot can use. */
+  /** Forgets the filtered segment copies (stand-ins) that no later snapshot can use. */
   prune(lost: Pick<ReadonlySet<string>, 'has'>): void {
     const { damage } = this.#broker.store.segments
     const needed = new Set(this.#byOriginal.size > 0 ? this.#uploads.withheld : [])
@@ -73,8 +73,8 @@ export class StandIns {
   }
 
   /**
-   * Returns the stand-ins for a snapshot by original segment name, limited to the runs that the originals still have.
-   * @throws StoreChangedError if a stand-in is missing
+   * Returns the filtered copies for a snapshot by original segment name, limited to the runs that are still valid.
+   * @throws StoreChangedError if a copy is missing
    */
   cut(): Map<string, { entry: ManifestEntry; copy: SegmentCopy; withheld: readonly string[] }[]> {
     const queueOf = ({ queueId, topic }: TopicQueue): string => `${topic}/${queueId}`
@@ -93,7 +93,7 @@ export class StandIns {
     return new Map(this.#uploads.withheld.map((segment) => [segment.name, cutOf(segment)]))
   }
 
-  /** Writes and uploads a segment's stand-in. Its file is on disk only during the upload. */
+  /** Writes and uploads a copy of a segment without local-only topics. Its file exists only during the upload. */
   async upload(original: Segment): Promise<void> {
     const { policies, store } = this.#broker
     const writer = store.segments.writer({ logEnd: original.logEnd, label: original.label })
@@ -105,7 +105,7 @@ export class StandIns {
         else
           await this.#copyUploadableRecords(run, writer, withholding).catch((error) => {
             if (!(error instanceof AwaitsRepair)) throw error
-            // Snapshots list this topic as incomplete until the repair, after which `prune` drops the stand-in.
+            // List this damaged topic as incomplete in snapshots. After its repair, the filtered copy is made again.
             withholding.topics.add(run.topic)
           })
         writer.endRun(run, run.end)
@@ -134,7 +134,7 @@ export class StandIns {
   }
 }
 
-/** Converts the result of `StandIns.cut` to `SnapshotBase.standIns`. */
+/** Converts the filtered segment copies to the form in which a snapshot saves them. */
 export function savedStandInsOf(cut: ReturnType<StandIns['cut']>): SnapshotBase['standIns'] {
   const saved = [...cut].map(([name, files]) => [
     name,

@@ -94,7 +94,7 @@ export class BucketSweeper {
   }
 }
 
-/** Whether a key is an older manifest or an object up to this epoch. False for later owners and other programs. */
+/** Whether this owner may delete the key: an older manifest, or an object of this or an earlier epoch. */
 function isDeletableKey(key: string, { epoch, number }: TierManifest): boolean {
   return (manifestNumberOf(key) ?? number) < number || (epochOf(key) ?? Number.POSITIVE_INFINITY) <= epoch
 }

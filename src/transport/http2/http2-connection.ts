@@ -9,7 +9,7 @@ import type { Http2Stream } from './http2-stream.ts'
 import { InputQueue } from './input-queue.ts'
 import { mayBeHttp2, refusalOfHttp1 } from './preface.ts'
 
-/** An idle session needs less than this. The connection limit bounds this much; the memory budget counts the rest. */
+/** Memory allowance of an idle HTTP/2 session. Only usage above it is charged to the memory budget. */
 const IDLE_SESSION_BYTES = 48 * 1024
 
 /** While the memory budget is almost used up, a connection that holds more than this gets no more. */
@@ -45,10 +45,10 @@ export abstract class Http2Connection extends PeerConnection implements Response
   readonly #largeRequests: LargeRequest[] = []
   #isLargeAdmitted = false
   #unreadBytes = 0
-  /** Monotonic time at which the client last read a whole response, or had none to read. */
-  #readMs = 0
+  /** Monotonic time at which the client last made progress reading responses, or had none to read. */
+  #lastReadProgressMs = 0
   #isRunning = false
-  /** Whether a call of `#sendLater` is scheduled. */
+  /** Whether a deferred send of the pending frames is scheduled. */
   #isSendScheduled = false
   /** Whether frames wait until the client has read the output. */
   #awaitsReader = false
@@ -67,7 +67,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Called with each new stream. */
   protected abstract opened(stream: Http2Stream): void
 
-  /** The text that tells a client of another protocol what to do. */
+  /** Error text for a client that speaks another protocol than HTTP/2 on this port. */
   protected abstract get wrongProtocolAdvice(): string
 
   /** Ends the long-lived streams, because the client must reconnect. */
@@ -88,7 +88,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.#streamCount += count
   }
 
-  /** Counts a stream refused for lack of memory. These have their own limit, since they never count as open. */
+  /** Counts a stream refused for lack of memory. Refusals have their own limit, as the stream limit misses them. */
   countRefusal(): void {
     if (++this.#refusedCount > STREAMS_MAX)
       this.#session?.fail(
@@ -114,7 +114,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.handleMore()
   }
 
-  /** Whether the client must read first. Unlike `room`, it counts the bytes that wait for HTTP/2 flow control. */
+  /** Whether the client has too many unread response bytes, including those held back by HTTP/2 flow control. */
   get isTight(): boolean {
     const { budget, limits } = this.#link
     return this.#unreadBytes > (budget?.memory.isScarce ? STREAM_WINDOW_BYTES : limits.unreadBytesMax)
@@ -128,7 +128,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Asks for a large request's memory. Call `releaseLarge` afterwards. */
   admitLarge(request: LargeRequest): void {
     this.#largeRequests.push(request)
-    if (!this.#admitNext()) this.handleMore()
+    if (!this.#admitNextLargeRequest()) this.handleMore()
   }
 
   /** Called when a large request is complete, or its stream is closed. */
@@ -144,8 +144,9 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   /** Counts response bytes as unread. A negative number means that they were sent or dropped. */
   countUnread(bytes: number): void {
-    if (bytes < 0) this.#readMs = this.lastActiveMs
-    else if (this.#unreadBytes === 0 && !this.#awaitsReader) this.#readMs = this.#link.clock.monoMs()
+    if (bytes < 0) this.#lastReadProgressMs = this.lastActiveMs
+    else if (this.#unreadBytes === 0 && !this.#awaitsReader)
+      this.#lastReadProgressMs = this.#link.clock.monoMs()
     this.#unreadBytes += bytes
     this.countMemory(bytes)
     if (bytes < 0 && this.#ready.length > 0) this.handleMore()
@@ -160,7 +161,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   }
 
   override get requestBeganMs(): number | undefined {
-    return this.#unreadBytes > 0 || this.#awaitsReader ? this.#readMs : super.requestBeganMs
+    return this.#unreadBytes > 0 || this.#awaitsReader ? this.#lastReadProgressMs : super.requestBeganMs
   }
 
   /** Asks the client to connect again, and closes when its streams have ended. */
@@ -201,7 +202,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   protected override waitsForPeer(): boolean {
     if (super.waitsForPeer()) return true
-    // While a request waits for memory, not even window updates are read, so the client is not at fault.
+    // Time out nothing while a request waits for memory: the server is not reading, so the client is not at fault.
     if (this.#largeRequests.length > 0 && !this.#isLargeAdmitted) return false
     return (
       this.#unreadBytes > 0 ||
@@ -212,7 +213,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   protected override received(chunk: Buffer): void {
     if (this.#isEnded) return
     if (this.#session || this.#inputQueue.bytes > 0 || mayBeHttp2(chunk)) this.#inputQueue.add(chunk)
-    else this.#refuse(chunk)
+    else this.#refuseWrongProtocol(chunk)
   }
 
   protected override handleNext(): boolean {
@@ -220,7 +221,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
       this.#inputQueue.clear()
       return false
     }
-    if (this.#admitNext() || this.#runNext()) return true
+    if (this.#admitNextLargeRequest() || this.#runNext()) return true
     if (this.#inputQueue.bytes === 0) {
       this.#inputQueue.copyBorrowed()
       return false
@@ -275,7 +276,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     if (session?.isOver) this.end()
     else if (!isDone && !this.#awaitsReader) {
       this.#awaitsReader = true
-      if (this.#unreadBytes === 0) this.#readMs = this.#link.clock.monoMs()
+      if (this.#unreadBytes === 0) this.#lastReadProgressMs = this.#link.clock.monoMs()
       this.whenWritten(() => {
         this.#awaitsReader = false
         this.#scheduleSend()
@@ -310,7 +311,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     else if (error) this.log.warn({ peer, error }, 'closed a connection that broke the rules of HTTP/2')
   }
 
-  #refuse(first: Buffer): void {
+  #refuseWrongProtocol(first: Buffer): void {
     const response = refusalOfHttp1(first, this.wrongProtocolAdvice)
     if (response) this.output.append(response)
     this.log.warn(
@@ -320,7 +321,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.end()
   }
 
-  #admitNext(): boolean {
+  #admitNextLargeRequest(): boolean {
     const [first] = this.#largeRequests
     if (!first || this.#isLargeAdmitted) return false
     if (this.input instanceof InputMemory && !this.input.admits(first.bytes)) return false
@@ -332,7 +333,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #runNext(): boolean {
     const work = this.isTight ? undefined : this.#ready.shift()
     if (!work) return false
-    // Even a small request can take long, for example if its body is compressed.
+    // Check the time budget next, because even a small request can take long, for example if it is compressed.
     if (this.#ready.length > 0) this.countSlowRequest()
     this.#isRunning = true
     try {

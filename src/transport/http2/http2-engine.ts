@@ -25,7 +25,7 @@ interface Exports {
   consume(session: number, id: number, length: number): number
   /** Queues the headers in the input buffer, as encoded by `headerList`. */
   headers(session: number, id: number, then: number): number
-  /** Queues `length` bytes that the `fill` event provides. The stream's earlier bytes must have been sent. */
+  /** Queues `length` data bytes, which the `fill` callback supplies. The stream's earlier data must have been sent. */
   data(session: number, id: number, length: number): number
   reset(session: number, id: number, code: number): number
   ping(session: number): number
@@ -62,11 +62,11 @@ declare const WebAssembly: {
 /** The size of the WebAssembly module's input buffer. */
 export const INPUT_BYTES = 32 * 1024
 
-/** An instance's memory never shrinks. With few sessions in each, most instances can be dropped after a peak. */
+/** Sessions per WebAssembly instance. Kept low: its memory never shrinks, and only empty instances are freed. */
 const INSTANCE_SESSIONS_MAX = 128
 
-/** The last instance is kept without sessions if its memory is no larger than this. */
-const KEPT_BYTES_MAX = 2 * 1024 * 1024
+/** The last WebAssembly instance is kept without sessions if its memory is no larger than this. */
+const IDLE_INSTANCE_BYTES_MAX = 2 * 1024 * 1024
 
 type EngineHost = Pick<Host, 'clock' | 'random' | 'trimMemory'>
 
@@ -79,7 +79,7 @@ export class Http2Engine {
   readonly #module: object
   readonly #instances = new Set<EngineInstance>()
 
-  /** @param names the headers that streams get, in this order */
+  /** @param names the request headers whose values are reported to streams, in this order */
   constructor(host: EngineHost, names: readonly string[]) {
     compiledModule ??= new WebAssembly.Module(engineFile('http2.wasm'))
     this.#host = host
@@ -106,7 +106,7 @@ export class Http2Engine {
   releaseInstance(instance: EngineInstance): void {
     if (--instance.sessionCount > 0) return
     const bytes = instance.heap.length
-    if (!instance.fault && this.#instances.size === 1 && bytes <= KEPT_BYTES_MAX) return
+    if (!instance.fault && this.#instances.size === 1 && bytes <= IDLE_INSTANCE_BYTES_MAX) return
     this.#instances.delete(instance)
     this.#host.trimMemory?.(bytes)
   }
@@ -117,7 +117,7 @@ export class EngineInstance {
   readonly inputAt: number
   readonly outputAt: number
   sessionCount = 0
-  /** The error, if a call has thrown. The memory is then in an unknown state, so the instance is never run again. */
+  /** The error that a WebAssembly call has thrown, if any. The instance may then be corrupt, and is not run again. */
   fault: unknown
   #heap: Buffer = Buffer.alloc(0)
   /** The callbacks for the running call. */

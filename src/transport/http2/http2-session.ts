@@ -2,7 +2,7 @@ import { ERROR_NAMES, goawayFrame, Http2Error, resetFrame } from './error-frames
 import type { EngineEvents, EngineInstance, Http2Engine, SessionCall } from './http2-engine.ts'
 import { type FrameQueue, type Http2Headers, Http2Stream } from './http2-stream.ts'
 
-/** The limit on concurrent streams; a client holds further requests back. It must exceed one client's long polls. */
+/** Limit on concurrent streams per connection. It must exceed the number of long polls that one client keeps open. */
 export const STREAMS_MAX = 1024
 
 /** A stream's flow-control window: how much a client may send before the server reads it. */
@@ -26,7 +26,7 @@ const NO_INPUT = Buffer.alloc(0)
 /** The connection, as its HTTP/2 session sees it. */
 export interface SessionOwner {
   opened(stream: Http2Stream): void
-  /** Asks the owner to call `send` later, but not from within this call. */
+  /** Reports that frames are ready. The connection must call `send` later, not from within this call. */
   hasFrames(): void
   /** Takes encoded frames, which are valid only during the call. It must not call the session. */
   write(bytes: Buffer, from: number, end: number): void

@@ -3,7 +3,7 @@ import { Http2Error } from './error-frames.ts'
 /** A request's header values, in the order of the names given to the engine. A missing one is undefined or empty. */
 export type Http2Headers = readonly string[]
 
-/** What follows a header block: data, the end of the stream, or the end plus a reset if the client still sends. */
+/** What follows a header block: data, the end of the stream, or the end and a reset that stops the client's upload. */
 const [MORE, END, RESET] = [0, 1, 2]
 
 /** Encodes headers for a stream. They must be printable ASCII, and fit into one frame. */
@@ -15,7 +15,7 @@ export function headerList(fields: Readonly<Record<string, string | number>>): B
 export interface StreamListener {
   /** Whether the client has begun a request, and must send more of it. */
   readonly isIncomplete: boolean
-  /** Called every few seconds. @returns whether it has ended the stream, because the client is too slow */
+  /** Called every few seconds to end the stream if the client is too slow. @returns whether it did */
   endIfLate(nowMs: number): boolean
   /** Receives request data. The chunk is valid only during the call. */
   read(chunk: Buffer, from: number, end: number): void
@@ -38,7 +38,7 @@ export interface FrameQueue {
 export class Http2Stream {
   readonly headers: Http2Headers
   listener: StreamListener | undefined
-  /** The session sets `isClosed` and `isInputEnded` before it calls the listener. */
+  /** Whether the stream is closed. The session sets this and `isInputEnded` before it calls the listener. */
   isClosed = false
   isInputEnded = false
   readonly #id: number
@@ -46,7 +46,7 @@ export class Http2Stream {
   /** The write that is being sent. The next two fields are its progress and the writes queued behind it. */
   #sending: Buffer | undefined
   #sentBytes = 0
-  #waiting: Buffer[] | undefined
+  #queuedWrites: Buffer[] | undefined
   #trailers: Buffer | undefined
   /** Set while the flow-control window is closed: the number of bytes that have arrived since then. */
   #withheldBytes: number | undefined
@@ -70,8 +70,8 @@ export class Http2Stream {
   /** Queues response data. @param bytes must not be empty, and must not change afterwards */
   write(bytes: Buffer): void {
     if (this.#sending) {
-      this.#waiting ??= []
-      this.#waiting.push(bytes)
+      this.#queuedWrites ??= []
+      this.#queuedWrites.push(bytes)
     } else this.#send(bytes)
   }
 
@@ -97,14 +97,14 @@ export class Http2Stream {
     if (bytes) this.#consume(bytes)
   }
 
-  /** Only the session calls this method and the following ones. */
+  /** Passes request data to the listener. Only the session calls this method and the following ones. */
   received(chunk: Buffer, from: number, end: number): void {
     this.listener?.read(chunk, from, end)
     if (this.#withheldBytes === undefined) this.#consume(end - from)
     else this.#withheldBytes += end - from
   }
 
-  /** Copies the next bytes of the current write. @returns whether they were its last, so that `sent` must follow */
+  /** Copies the next bytes of the current write into `into`. @returns whether that write is now complete */
   fill(into: Buffer, at: number, length: number): boolean {
     const bytes = this.#sending as Buffer
     if (length === bytes.length) into.set(bytes, at)
@@ -115,7 +115,7 @@ export class Http2Stream {
 
   sent(): void {
     const bytes = this.#sentBytes
-    this.#send(this.#waiting?.shift())
+    this.#send(this.#queuedWrites?.shift())
     this.listener?.sent(bytes)
   }
 
@@ -123,7 +123,7 @@ export class Http2Stream {
     const isComplete = code === Http2Error.NONE && this.#trailers !== undefined && !this.#sending
     this.isClosed = true
     this.#sending = undefined
-    this.#waiting = undefined
+    this.#queuedWrites = undefined
     this.listener?.streamClosed(isComplete)
   }
 

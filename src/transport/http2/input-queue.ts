@@ -4,16 +4,16 @@ import type { Buffers } from '../../base/buffers.ts'
 export class InputQueue {
   bytes = 0
   readonly #memory: Buffers
-  /** The chunks in order. A chunk without `copy` is borrowed from the socket. */
+  /** The queued chunks, in order. A chunk without `copy` still points into the socket's read buffer. */
   readonly #parts: { rest: Buffer; copy: Buffer | undefined }[] = []
-  /** The copy that the last `take` has used up. The next call releases it. */
+  /** The buffer whose last bytes `take` has just returned. It is released at the next call. */
   #exhaustedCopy: Buffer | undefined
 
   constructor(memory: Buffers) {
     this.#memory = memory
   }
 
-  /** Adds a borrowed chunk, which must stay valid until `copyBorrowed`. */
+  /** Adds a chunk without copying it. Its memory must stay valid until `copyBorrowed` is called. */
   add(chunk: Buffer): void {
     this.#parts.push({ rest: chunk, copy: undefined })
     this.bytes += chunk.length

@@ -27,7 +27,7 @@ const HEAD_BYTES_MAX = 14
 export function frameOf(opcode: number, bytes: number, payload?: Buffer): Buffer {
   const length = bytes > 0xffff ? 127 : Math.min(bytes, 126)
   const payloadAt = lengthEnd(length)
-  // Allocate a lone header outside the Node.js pool, so that a slow client does not pin a whole slab.
+  // Allocate a header without payload outside Node's buffer pool, so that a slow client does not pin a pool slab.
   const frame = payload ? Buffer.allocUnsafe(payloadAt + bytes) : Buffer.alloc(payloadAt)
   frame[0] = FIN | opcode
   frame[1] = length
@@ -44,7 +44,7 @@ export function lengthEnd(length: number): number {
 
 /** Converts a client's frames to a byte stream. It buffers no data, however large a frame is. */
 export class FrameReader {
-  /** The payload of the latest ping. The caller resets it. */
+  /** The payload of the latest ping frame. The caller clears it after sending the pong. */
   ping: Buffer | undefined
   /** Set after a close frame or an invalid frame. Nothing is read from then on. */
   closeCode: number | undefined
@@ -127,7 +127,7 @@ export class FrameReader {
     this.#leftBytes -= bytes
   }
 
-  /** Returns the end of the valid text. It counts up to the first invalid byte, so chunk boundaries do not matter. */
+  /** Returns the position at which the valid UTF-8 in a text frame's payload ends. */
   #textEnd(data: Buffer, from: number, end: number): number {
     const validEnd = this.#utf8?.validEnd(data, from, end) ?? from
     if (validEnd < end) this.closeCode = CloseCode.NOT_UTF8

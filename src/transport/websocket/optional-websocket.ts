@@ -1,5 +1,5 @@
 import type { Connection, ConnectionEvents } from '../../base/host.ts'
-import { SMALL_BYTES } from '../buffer-pool.ts'
+import { SMALL_BUFFER_BYTES } from '../buffer-pool.ts'
 import { WrappedConnection } from '../wrapped-connection.ts'
 import { FrameBoundaryTracker } from './frame-boundary-tracker.ts'
 import { CloseCode, FrameReader, frameOf, Opcode } from './frames.ts'
@@ -37,8 +37,8 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
     if (this.#state === 'plain') return inner.write(bytes)
     if (!(this.#state instanceof FrameReader)) return inner.bufferedBytes === 0
     if (this.#rules.writesFrames) return this.#writeFrames(bytes)
-    // A small copy saves a system call. Copy only for an idle socket, as queued copies escape the memory budget.
-    if (bytes.length <= SMALL_BYTES && inner.bufferedBytes === 0)
+    // Copy a small payload behind its header to save a system call, but only if it will not wait in a queue.
+    if (bytes.length <= SMALL_BUFFER_BYTES && inner.bufferedBytes === 0)
       return inner.write(frameOf(Opcode.BINARY, bytes.length, bytes))
     inner.write(frameOf(Opcode.BINARY, bytes.length))
     return inner.write(bytes)

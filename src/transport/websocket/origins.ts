@@ -25,7 +25,7 @@ export function isAllowedOrigin(
   connection: Pick<Connection, 'local' | 'tls'>,
   listed: string,
 ): boolean {
-  // Other schemes belong to installed programs. `null` is checked, as any page can get it with a sandboxed frame.
+  // Allow origins that are not web pages. `null` is not exempt, because any page can get it in a sandboxed frame.
   if (!/^(https?:|null$)/i.test(origin)) return true
   if (listed.split(',').some((each) => ['*', origin].includes(each.trim().toLowerCase()))) return true
   const name = hostNameOf(origin)

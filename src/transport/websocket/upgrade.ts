@@ -8,7 +8,7 @@ const VERSION = '13'
 
 const REQUEST_BYTES_MAX = 64 * 1024
 
-/** The rest of a longer header line, such as one with cookies, is skipped. An origin has under 300 bytes. */
+/** Header lines are cut at this length. That is enough for those that are used; others, like cookies, are ignored. */
 const LINE_BYTES_MAX = 512
 
 const USED_HEADER = /^(connection|host|origin|upgrade|sec-websocket-(?:key|protocol|version)):(.*)/is
@@ -23,7 +23,7 @@ export interface WebSocketRules {
   readonly writesFrames?: boolean
   /** The name of the setting whose value `origins` returns, for error messages. */
   readonly originsSetting: string
-  /** Returns the further allowed origins, joined by commas, or `*`. */
+  /** Returns the web page origins that may connect besides the broker's own, joined by commas, or `*` for all. */
   origins(): string
   /** A logger, which must be rate-limited. */
   readonly log: Logger

@@ -1,4 +1,4 @@
-/** The range of a continuation byte, by previous byte. Excludes overlong forms, surrogates and values over U+10FFFF. */
+/** Lowest valid UTF-8 continuation byte after each byte. With `MAX_AFTER`, rejects overlong and invalid forms. */
 const MIN_AFTER = new Uint8Array(256).fill(0x80)
 const MAX_AFTER = new Uint8Array(256).fill(0xbf)
 MIN_AFTER[0xe0] = 0xa0
@@ -10,7 +10,7 @@ MAX_AFTER[0xf4] = 0x8f
 export class Utf8Check {
   /** The number of bytes that the current character still needs. */
   #leftBytes = 0
-  #last = 0
+  #previousByte = 0
 
   get isInCharacter(): boolean {
     return this.#leftBytes > 0
@@ -26,8 +26,8 @@ export class Utf8Check {
   }
 
   #acceptByte(byte: number): boolean {
-    const last = this.#last
-    this.#last = byte
+    const last = this.#previousByte
+    this.#previousByte = byte
     if (this.#leftBytes-- > 0)
       return byte >= (MIN_AFTER[last] as number) && byte <= (MAX_AFTER[last] as number)
     // The number of leading one bits in a first byte is the length of its character.

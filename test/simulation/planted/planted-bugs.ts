@@ -190,7 +190,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'cluster',
     seed: 1,
     file: 'modules/rocketmq/model/pop/check-points/redelivery.js',
-    find: 'this.#points.add(point);',
+    find: 'this.#dueCheckPoints.add(point);',
     replace: ';',
   },
   {
@@ -260,7 +260,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'store',
     seed: 4,
     file: 'store/commit-log/commit-log.js',
-    find: 'this.tail.saved(this.durableEnd);',
+    find: 'this.tail.onSynced(this.durableEnd);',
     replace: '',
   },
   {
@@ -283,7 +283,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'raft',
     seed: 6,
     file: 'access/commit-barrier.js',
-    find: 'this.isStrict || this.isAlwaysStrict ? this.barrier : undefined',
+    find: 'this.isStrict || this.everyWriteWaits ? this.barrier : undefined',
     replace: 'undefined',
   },
   {
@@ -495,7 +495,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'mqtt',
     seed: 1,
     file: 'modules/mqtt/model/state/session-table.js',
-    find: 'this.#putPacketId(this.#ensure(id), packetId, order);',
+    find: 'this.#putPacketId(this.#findOrCreateSession(id), packetId, order);',
     replace: '',
   },
   {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { loadProblem } from '#ternmq/monitoring/sync-problem.ts'
+import { queueLoadingProblem } from '#ternmq/monitoring/sync-problem.ts'
 import { brokerOn, SortedReplicas } from './sorted-replicas.ts'
 
 describe('a member that still loads its queues', () => {
@@ -15,7 +15,7 @@ describe('a member that still loads its queues', () => {
       Object.defineProperty(loading.queues, 'isLoaded', { value: false })
       await site.clock.advance(500)
       assert.equal(loading.replication?.status().self.problem, '')
-      assert.deepEqual([loading, loaded].map(loadProblem), [
+      assert.deepEqual([loading, loaded].map(queueLoadingProblem), [
         'this replica is still loading its queues',
         undefined,
       ])

@@ -18,11 +18,11 @@ async function sorted(shape: Shape, sorts = (_: number): boolean => true): Promi
 }
 
 async function untilLacking({ clock }: SortedReplicas, machine: ServerMachine): Promise<void> {
-  const isUnsupportedRequest = (): boolean => {
+  const isRepairing = (): boolean => {
     const store = machine.system?.broker?.store
     return store?.damage.sorted.isIncomplete === true && !store.log.files.isEmpty
   }
-  assert(await clock.advanceUntil(isUnsupportedRequest, 30_000))
+  assert(await clock.advanceUntil(isRepairing, 30_000))
 }
 
 for (const shape of ['pair', 'group'] as const) {

@@ -52,10 +52,10 @@ export function HistoryPanel({ actions, fallback, subject }: HistoryProps): Reac
   const query = useVerb<StepRow, Forecast>(`${kind} history`, { ...input, range }, { refreshMs: REFRESH_MS })
   const marks = useMarks(subject, query.isSuccess)
   // stays while the call is repeated
-  const [isUnsupportedRequest, setLacking] = useState(false)
-  if (!isUnsupportedRequest && query.error instanceof ApiError && query.error.kind === 'notSupported')
-    setLacking(true)
-  if (isUnsupportedRequest) return fallback
+  const [isUnsupported, setUnsupported] = useState(false)
+  if (!isUnsupported && query.error instanceof ApiError && query.error.kind === 'notSupported')
+    setUnsupported(true)
+  if (isUnsupported) return fallback
   const tools = (
     <>
       {actions}

@@ -9,13 +9,10 @@ import type { SchemaText } from './schema.ts'
 
 const TYPES_MAX = 10_000
 const NAME_LENGTH_MAX = 1000
-const PRIMITIVE = /^(null|boolean|int|long|float|double|bytes|string)$/
+const PRIMITIVE_TYPE_PATTERN = /^(null|boolean|int|long|float|double|bytes|string)$/
 const NAMED_TYPE_KINDS = /^(record|error|enum|fixed)$/
 
-/**
- * Matches strings and comments, which Java's Avro allows. An unterminated string matches too, to keep the search
- * linear.
- */
+/** Matches strings, and the comments that Java's Avro allows. Unterminated ones match too, to keep the time linear. */
 const STRING_OR_COMMENT = /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/[^\n\r]*|\/\*.*?(?:\*\/|$)/gs
 
 interface Definition {
@@ -23,7 +20,7 @@ interface Definition {
   readonly file: string
 }
 
-/** Named Avro types, keyed by the safe substitute for their full name. They refer to each other only by name. */
+/** Named Avro types, keyed by the generated name that stands in for their full name in the avsc library. */
 type Definitions = Map<string, Definition>
 
 /** The schema file being parsed, and the map that receives its named types. */
@@ -40,7 +37,7 @@ export class AvroFiles {
   readonly names = new AvroNames()
   readonly #imports: AvroImports | undefined
   readonly #defined: Definitions = new Map()
-  readonly #searched = new Map<string, Definitions>()
+  readonly #definitionsByFile = new Map<string, Definitions>()
   #typeCount = 0
 
   constructor(imports: AvroImports | undefined) {
@@ -75,17 +72,17 @@ export class AvroFiles {
   /** Imports a named type from the first folder that defines it. The files in that folder must agree on the type. */
   #import(name: string): void {
     for (const files of this.#imports?.(this.names.originalName(name)) ?? []) {
-      const having = files.map((file) => this.#definedIn(file)).filter((each) => each.has(name))
+      const having = files.map((file) => this.#definitionsIn(file)).filter((each) => each.has(name))
       for (const [each, definition] of having[0] ?? []) this.#define(this.#defined, each, definition)
       for (const defined of having) this.#define(this.#defined, name, defined.get(name) as Definition)
       if (having.length > 0) return
     }
   }
 
-  #definedIn(file: SchemaText): Definitions {
-    const defined: Definitions = this.#searched.get(file.name) ?? new Map()
-    if (!this.#searched.has(file.name)) this.add(file, defined)
-    this.#searched.set(file.name, defined)
+  #definitionsIn(file: SchemaText): Definitions {
+    const defined: Definitions = this.#definitionsByFile.get(file.name) ?? new Map()
+    if (!this.#definitionsByFile.has(file.name)) this.add(file, defined)
+    this.#definitionsByFile.set(file.name, defined)
     return defined
   }
 
@@ -101,14 +98,14 @@ export class AvroFiles {
   #convertType(schema: unknown, space: string, target: ParseTarget): unknown {
     if (++this.#typeCount > TYPES_MAX) throw decodeError(`it has more than ${TYPES_MAX} types`)
     if (typeof schema === 'string')
-      return PRIMITIVE.test(schema) ? schema : this.names.substitute(fullNameOf(schema, space))
+      return PRIMITIVE_TYPE_PATTERN.test(schema) ? schema : this.names.substitute(fullNameOf(schema, space))
     if (Array.isArray(schema)) return schema.map((branch) => this.#convertType(branch, space, target))
     const table = tableOf(schema)
     const { type } = table
     if (type === 'array') return { type, items: this.#convertType(table.items, space, target) }
     if (type === 'map') return { type, values: this.#convertType(table.values, space, target) }
     if (type === 'int' || type === 'long' || type === 'bytes') return { type, ...logicalOf(table) }
-    if (typeof type === 'string' && PRIMITIVE.test(type)) return type
+    if (typeof type === 'string' && PRIMITIVE_TYPE_PATTERN.test(type)) return type
     const isNamed = typeof type === 'string' && NAMED_TYPE_KINDS.test(type)
     return isNamed ? this.#registerNamedType(table, space, target) : this.#convertType(type, space, target)
   }
@@ -142,7 +139,7 @@ function fullNameOf(name: string, space: string): string {
   return fullName
 }
 
-/** Extracts the logical type attributes that `LogicalTypeInfo` reads. */
+/** Extracts an Avro schema's logical type attributes: `logicalType` and `scale`. */
 function logicalOf({ logicalType, scale = 0 }: Readonly<Record<string, unknown>>): object {
   return typeof logicalType === 'string'
     ? { logicalType: 'logical', meaning: logicalType, scale: Number(scale) }

@@ -7,9 +7,9 @@ export type AvroImports = (fullName: string) => Iterable<readonly SchemaText[]>
 
 interface SchemaFolders {
   list(folder: string): readonly string[]
-  /** Reads a file without counting it towards the schema size limit, as `take` would. */
+  /** Reads a file only to search it. Unlike `load`, this does not count towards the schema size limit. */
   peek(path: string): UserFile | undefined
-  take(path: string): SchemaText | undefined
+  load(path: string): SchemaText | undefined
 }
 
 /** Captures the last part of each type or field name that a schema text defines. */
@@ -21,7 +21,7 @@ const DEFINED_NAME = /"name"\s*:\s*"(?:[^"]*\.)?([^".]*)"/g
  */
 export function avroImports(
   importPaths: readonly string[],
-  { list, peek, take }: SchemaFolders,
+  { list, peek, load }: SchemaFolders,
 ): AvroImports {
   const indexOf = memoize((folder) =>
     list(folder)
@@ -33,7 +33,7 @@ export function avroImports(
         return { path, names: new Set(Array.from(found, ([, name]) => name)) }
       }),
   )
-  const textOf = memoize(take)
+  const textOf = memoize(load)
   return function* (fullName) {
     const space = fullName.split('.')
     const name = space.pop()

@@ -17,12 +17,12 @@ export class AvroNames {
     return this.#names.has(substitute)
   }
 
-  /** Returns the original name for a substitute. Built-in words such as `int` and `array` are returned unchanged. */
+  /** Returns the Avro name that a generated name stands for. Built-in words such as `int` are returned unchanged. */
   originalName(substitute: string): string {
     return this.#names.get(substitute) ?? substitute
   }
 
-  /** Restores the original names in an avsc error message. Only its start is shown, as each name can be long. */
+  /** Replaces generated names in an avsc error message with the schema's own. Truncates it, as names can be long. */
   restore(message: string): string {
     return message.slice(0, 400).replace(/_\d+_/g, (each) => this.originalName(each))
   }

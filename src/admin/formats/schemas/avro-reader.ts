@@ -7,7 +7,7 @@ import { decimalText, doubleValue, floatValue, hexText, instantText, utf8Text } 
 const { types } = avro
 
 const VARINT_BYTES_MAX = 10
-const DIGITS: Readonly<Record<string, number>> = { millis: 3, micros: 6, nanos: 9 }
+const FRACTION_DIGITS_BY_UNIT: Readonly<Record<string, number>> = { millis: 3, micros: 6, nanos: 9 }
 const DAY_SECONDS = 86_400n
 
 /** An Avro long type with all 64 bits. The default type of avsc refuses values above 53 bits. */
@@ -20,7 +20,7 @@ const LONG = types.LongType.__with({
   compare: (one: bigint, other: bigint) => Math.sign(Number(one - other)),
 })
 
-/** Keeps the logical type of a schema, which avsc would drop. */
+/** An avsc type that records a schema's logical type (such as `decimal`), which avsc would otherwise drop. */
 export class LogicalTypeInfo extends types.LogicalType {
   readonly meaning: string
   readonly scale: number
@@ -51,16 +51,16 @@ export class AvroReader {
 
   /** Decodes the whole body. @throws MqError also if bytes are left over */
   whole(type: avro.Type): DecodedValue {
-    const value = this.#value(type, 0)
+    const value = this.#readValue(type, 0)
     const rest = this.#bytes.length - this.#position
     if (rest > 0) throw decodeError(`${rest} of its bytes follow the last field`)
     return value
   }
 
-  #value(type: avro.Type, depth: number): DecodedValue {
+  #readValue(type: avro.Type, depth: number): DecodedValue {
     chargeBudget(this.#budget, 0, depth)
-    const inner = (each: avro.Type): DecodedValue => this.#value(each, depth + 1)
-    if (type instanceof LogicalTypeInfo) return this.#logical(type)
+    const inner = (each: avro.Type): DecodedValue => this.#readValue(each, depth + 1)
+    if (type instanceof LogicalTypeInfo) return this.#readLogicalValue(type)
     if (type instanceof types.RecordType)
       return Object.fromEntries(type.fields.map((field) => [this.#real(field.name), inner(field.type)]))
     if (type instanceof types.ArrayType) return this.#readBlocks(() => inner(type.itemsType))
@@ -69,22 +69,22 @@ export class AvroReader {
         this.#readBlocks(() => [utf8Text(this.#readSizedBytes(type)), inner(type.valuesType as avro.Type)]),
       )
     if (type instanceof types.EnumType) return this.#real(this.#readChoice(type.symbols, 'an enum'))
-    if (!(type instanceof types.WrappedUnionType)) return this.#primitive(type)
+    if (!(type instanceof types.WrappedUnionType)) return this.#readPrimitive(type)
     const branch = this.#readChoice(type.types, 'a union')
     const isOptional = type.types.length <= 2 && type.types.some(({ typeName }) => typeName === 'null')
-    const value = this.#value(branch, depth)
+    const value = this.#readValue(branch, depth)
     // Wrap a union value in its branch name where the value alone may be ambiguous.
     return isOptional || value === null ? value : { [this.#real(branch.branchName ?? '')]: value }
   }
 
-  #primitive(type: avro.Type): DecodedValue {
+  #readPrimitive(type: avro.Type): DecodedValue {
     switch (type.typeName) {
       case 'null':
         return null
       case 'boolean':
         return this.#readChoice([false, true], 'a boolean', this.#readBytes(1).readUInt8())
       case 'int':
-        return this.#int()
+        return this.#readInt()
       case 'long':
         return String(this.#long())
       case 'float':
@@ -94,24 +94,26 @@ export class AvroReader {
       case 'string':
         return utf8Text(this.#readSizedBytes(type))
       default:
-        return this.#chargeName(hexText(this.#readSizedBytes(type)))
+        return this.#chargeTextToBudget(hexText(this.#readSizedBytes(type)))
     }
   }
 
-  /** A value that does not fit its logical type is shown as its underlying type. */
-  #logical({ meaning, scale, underlyingType }: LogicalTypeInfo): DecodedValue {
+  /** Reads a value of an Avro logical type. An invalid value is shown as its underlying type. */
+  #readLogicalValue({ meaning, scale, underlyingType }: LogicalTypeInfo): DecodedValue {
     const { typeName } = underlyingType
     if (typeName === 'int' || typeName === 'long') {
-      const count = typeName === 'int' ? this.#int() : this.#long()
+      const count = typeName === 'int' ? this.#readInt() : this.#long()
       const text = timeText(meaning, BigInt(count))
-      return text === undefined && typeof count === 'number' ? count : this.#chargeName(text ?? String(count))
+      return text === undefined && typeof count === 'number'
+        ? count
+        : this.#chargeTextToBudget(text ?? String(count))
     }
     const bytes = this.#readSizedBytes(underlyingType)
     if (meaning === 'duration' && bytes.length === 12)
       return { months: bytes.readUInt32LE(), days: bytes.readUInt32LE(4), ms: bytes.readUInt32LE(8) }
     if (meaning === 'uuid' && bytes.length === 16)
       return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
-    return this.#chargeName((meaning === 'decimal' && decimalText(bytes, scale)) || hexText(bytes))
+    return this.#chargeTextToBudget((meaning === 'decimal' && decimalText(bytes, scale)) || hexText(bytes))
   }
 
   #readBlocks<Item>(read: () => Item): Item[] {
@@ -124,17 +126,17 @@ export class AvroReader {
     return items
   }
 
-  #readChoice<Item>(items: readonly Item[], what: string, index = this.#int()): Item {
+  #readChoice<Item>(items: readonly Item[], what: string, index = this.#readInt()): Item {
     const item = items[index]
     if (item === undefined) throw decodeError(`${what} has no value number ${index}`)
     return item
   }
 
   #real(name: string): string {
-    return this.#chargeName(this.#names.originalName(name))
+    return this.#chargeTextToBudget(this.#names.originalName(name))
   }
 
-  #chargeName(text: string): string {
+  #chargeTextToBudget(text: string): string {
     chargeBudget(this.#budget, text.length)
     return text
   }
@@ -145,7 +147,7 @@ export class AvroReader {
     return bytes
   }
 
-  #int(): number {
+  #readInt(): number {
     const value = this.#long()
     if (BigInt.asIntN(32, value) !== value) throw decodeError('an int has more than 32 bits')
     return Number(value)
@@ -170,7 +172,7 @@ export class AvroReader {
 function timeText(meaning: string, count: bigint): string | undefined {
   if (meaning === 'date') return instantText(count * DAY_SECONDS, 0)?.slice(0, 'yyyy-mm-dd'.length)
   const [, kind, unit = ''] = /^(time|timestamp|local-timestamp)-(millis|micros|nanos)$/.exec(meaning) ?? []
-  const digits = DIGITS[unit]
+  const digits = FRACTION_DIGITS_BY_UNIT[unit]
   const text = digits === undefined ? undefined : instantText(count, digits)
   if (kind === 'time') return /^1970-01-01T(.*)Z$/.exec(text ?? '')?.[1]
   return kind === 'timestamp' ? text : text?.slice(0, -1)

@@ -37,13 +37,13 @@ export function avroSchema(
     throw decodeError(`${basename(main.name)} is not a valid Avro schema: ${problem}`, cause)
   }
   const about = { format: 'avro', type: names.originalName(root.branchName ?? 'union') } as const
-  const plain: Schema['plain'] = (bytes, allowance) => ({
+  const plain: Schema['decodePlain'] = (bytes, allowance) => ({
     ...about,
     value: new AvroReader(bytes, allowance, names).whole(root),
   })
   return {
-    plain,
-    framed(bytes, allowance) {
+    decodePlain: plain,
+    decodeFramed(bytes, allowance) {
       // Confluent's serializers write a top-level `bytes` value without its length prefix.
       if (root.typeName !== 'bytes') return plain(bytes, allowance)
       chargeBudget(allowance, 2 * bytes.length)

@@ -21,7 +21,7 @@ export type DecodeResult =
     }
   | { readonly error: string }
 
-/** The topic or queue that the bytes come from. The first of its names that has a schema file is used. */
+/** The topic or queue that a body comes from, by which its schema file is looked up. */
 export interface BodyOrigin {
   readonly kind: 'topics' | 'queues'
   readonly names: readonly string[]
@@ -34,7 +34,7 @@ export interface DecodeBudget {
   left: number
 }
 
-/** Decodes bodies with the schemas that the operator configured. Loaded, with its libraries, for the first message. */
+/** Decodes message bodies with the operator's Avro or Protobuf schemas. Loaded lazily, as its libraries are large. */
 export interface BodySchemas {
   /**
    * @param bytes `whole`, or `cut` for the start of a truncated body

@@ -3,7 +3,7 @@ import type { DecodeBudget } from './body-schemas.ts'
 
 const DEPTH_MAX = 64
 
-/** The decode budget charged for every value, even one that takes no bytes. */
+/** The minimum that each decoded value costs of the decode budget, even a value that takes no bytes. */
 const VALUE_COST = 8
 
 /**

@@ -12,7 +12,7 @@ import { readSchemasFile, type SchemaFile, type SchemasFile } from './schemas-fi
 /** Confluent's wire format begins with a zero byte, and the id of the schema as int32, big-endian. */
 const HEADER_BYTES = 5
 
-/** The size of a key from Kafka's LongSerializer, which begins with a zero byte like Confluent's header. */
+/** The size of a Kafka LongSerializer key, whose leading zero byte must not be taken for Confluent's header. */
 const LONG_BYTES = 8
 
 const BODY_BYTES_MAX = 1024 * 1024
@@ -25,14 +25,14 @@ const REASON_LENGTH_MAX = 400
 export class OperatorSchemas implements BodySchemas {
   readonly #path: string
   readonly #sources: SchemaSources
-  readonly #files: SchemaCache<string>
+  readonly #schemaFileCache: SchemaCache<string>
   #cachedFile: { readonly untilMs: number; readonly content: Promise<SchemasFile> } | undefined
   #registry: SchemaRegistry | undefined
 
   constructor(path: string, sources: SchemaSources) {
     this.#path = path
     this.#sources = sources
-    this.#files = new SchemaCache(sources.clock, RETRY_MS)
+    this.#schemaFileCache = new SchemaCache(sources.clock, RETRY_MS)
   }
 
   async decode(
@@ -48,11 +48,15 @@ export class OperatorSchemas implements BodySchemas {
       if (!file && !(registry && id)) return failureIfError(content.registry)
       if ('cut' in given) throw decodeError('only the start of the body is loaded')
       if (bytes.length > BODY_BYTES_MAX) throw decodeError('it is larger than 1 MiB')
-      // Try the configured schema file before the registry, because plain Avro can begin with a zero byte too.
+      // Try the configured schema file before the registry: plain Avro can begin with a zero, like Confluent's header.
       const plain = file && (await this.#plain(file, bytes, allowance).catch(failure))
       if (!(registry && id) || (plain && !('error' in plain))) return plain
       const mayBeLong = part === 'key' && bytes.length === LONG_BYTES
-      const registered = await decodeFramed(registry.schemaOf(id, mayBeLong), bytes, allowance).catch(failure)
+      const registered = await decodeConfluentFramed(
+        registry.schemaOf(id, mayBeLong),
+        bytes,
+        allowance,
+      ).catch(failure)
       return mayBeLong && 'error' in registered ? plain : registered
     } catch (error) {
       return failure(error)
@@ -61,8 +65,8 @@ export class OperatorSchemas implements BodySchemas {
 
   async #plain(file: SchemaFile | Error, bytes: Buffer, allowance: DecodeBudget): Promise<DecodeResult> {
     if (file instanceof Error) throw file
-    const schema = await this.#files.get(JSON.stringify(file), () => this.#load(file))
-    return decodeOrMismatch(basename(file.path), () => schema.plain(bytes, allowance))
+    const schema = await this.#schemaFileCache.get(JSON.stringify(file), () => this.#load(file))
+    return decodeNamingSchema(basename(file.path), () => schema.decodePlain(bytes, allowance))
   }
 
   #schemasFile(): Promise<SchemasFile> {
@@ -98,7 +102,7 @@ export class OperatorSchemas implements BodySchemas {
     const defining = avroImports(importPaths, {
       list: (folder) => readIfExists(folder, () => this.#sources.listFolder(folder)) ?? [],
       peek: (name) => this.#fileIfThere(name),
-      take: textOf,
+      load: textOf,
     })
     const schema = /\.proto$/i.test(path)
       ? (await import('./protobuf-schema.ts')).protobufSchema(main, imported, type)
@@ -129,17 +133,17 @@ function schemaIdOf(bytes: Buffer): number {
   return bytes.length >= HEADER_BYTES && bytes[0] === 0 ? Math.max(0, bytes.readInt32BE(1)) : 0
 }
 
-async function decodeFramed(
+async function decodeConfluentFramed(
   loading: Promise<Schema>,
   bytes: Buffer,
   allowance: DecodeBudget,
 ): Promise<DecodeResult> {
   const [schemaId, schema] = [schemaIdOf(bytes), await loading]
   const rest = bytes.subarray(HEADER_BYTES)
-  return { schemaId, ...decodeOrMismatch(`schema ${schemaId}`, () => schema.framed(rest, allowance)) }
+  return { schemaId, ...decodeNamingSchema(`schema ${schemaId}`, () => schema.decodeFramed(rest, allowance)) }
 }
 
-function decodeOrMismatch(schema: string, read: () => DecodeResult): DecodeResult {
+function decodeNamingSchema(schema: string, read: () => DecodeResult): DecodeResult {
   try {
     return read()
   } catch (cause) {

@@ -1,5 +1,5 @@
-// Imports that Confluent's registry has built in, so that schemas name no reference for them.
-// protobufjs has the well-known types of google/protobuf.
+// The .proto files that Confluent's registry has built in, so that schemas import them without a reference. The
+// well-known types of google/protobuf are left to protobufjs.
 
 /** The definitions of Google's common Protobuf types, by file name in google/type. */
 const GOOGLE_TYPES: Readonly<Record<string, string>> = {

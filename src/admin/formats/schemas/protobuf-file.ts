@@ -1,5 +1,5 @@
-// One file of a Protobuf schema. Confluent's client for Python registers it as a
-// FileDescriptorProto in base64. Some registries turn that into text, and others return it as it is.
+// Parses one file of a Protobuf schema, given as .proto text or as a Base64 FileDescriptorProto. Confluent's Python
+// client registers the latter, and some registries return it unchanged.
 import { basename } from 'node:path'
 import protobuf from 'protobufjs'
 import descriptors, {
@@ -56,7 +56,7 @@ function outlinesIn({ nestedArray }: protobuf.NamespaceBase): MessageOutline[] {
 function addDescriptor(text: string, root: protobuf.Root): ProtobufFile {
   const file = descriptors.FileDescriptorProto.decode(Buffer.from(text, 'base64')) as IFileDescriptorProto
   const { dependency = [], enumType = [], messageType = [], package: name, syntax } = file
-  // Treat other editions as proto2: they differ only in options that writers and defaults need.
+  // Treat other Protobuf editions as proto2: their differences affect only encoding and default values.
   const context = { edition: syntax === 'proto3' ? syntax : 'proto2', keepCase: true }
   const messages = outlinesOf(messageType, enumType, name ? `${name}.` : '')
   const scope = name ? root.define(name) : root
@@ -71,7 +71,7 @@ function outlinesOf(
   enums: readonly IEnumDescriptorProto[],
   prefix: string,
 ): MessageOutline[] {
-  // Reject unnamed types: protobufjs would invent names, so two bytes could define a whole type.
+  // Reject unnamed types: protobufjs would accept them, so a tiny descriptor could define very many types.
   if ([...messages, ...enums].some(({ name }) => !name)) throw new Error('a message or enum has no name')
   return messages.map(({ enumType = [], name, nestedType = [] }) => ({
     name: `${prefix}${name}`,

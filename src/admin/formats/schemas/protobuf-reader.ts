@@ -40,7 +40,7 @@ interface WireField {
   readonly bytes: Buffer
 }
 
-type Kind = Pick<protobuf.Field, 'type' | 'resolvedType'>
+type FieldType = Pick<protobuf.Field, 'type' | 'resolvedType'>
 
 /**
  * Decodes a message. Fields that are unknown or have the wrong wire type are named by their number: `#7`.
@@ -60,7 +60,7 @@ export function readMessage(
     if (!field || !matchesWireType(field, part)) {
       const values = unknown[`#${part.id}`] ?? []
       unknown[`#${part.id}`] = values
-      values.push(readValue(unknownKind(part), part.bytes, allowance, depth))
+      values.push(readValue(typeOfUnknownField(part), part.bytes, allowance, depth))
       continue
     }
     // In a oneof, the last field read replaces the others.
@@ -74,18 +74,18 @@ export function readMessage(
   const entries = type.fieldsArray.flatMap((field) => {
     chargeBudget(allowance, field.name.length)
     const parts = known.get(field) ?? []
-    if (parts.length === 0 && !showsDefault(field)) return []
+    if (parts.length === 0 && !showsDefaultIfAbsent(field)) return []
     return [[field.name, readField(field, parts, allowance, depth + 1)] as const]
   })
   const fields = { ...Object.fromEntries(entries), ...unknown }
   return (Object.keys(unknown).length === 0 ? wellKnownValue(type.fullName, fields) : undefined) ?? fields
 }
 
-function unknownKind({ wire }: WireField): Kind {
+function typeOfUnknownField({ wire }: WireField): FieldType {
   return { type: wire === Wire.VARINT ? 'uint64' : 'bytes', resolvedType: null }
 }
 
-function showsDefault(field: protobuf.Field): boolean {
+function showsDefaultIfAbsent(field: protobuf.Field): boolean {
   return field.repeated || field.map || !(field.hasPresence || isMessage(field))
 }
 
@@ -113,7 +113,7 @@ function splitWireFields(bytes: Buffer, allowance: DecodeBudget, depth: number):
 function matchesWireType(field: protobuf.Field, { wire }: WireField): boolean {
   if (field.map) return wire === Wire.SIZED
   if (isMessage(field)) return wire === Wire.SIZED || wire === Wire.GROUP
-  return wire === wireOf(field) || (field.repeated && wire === Wire.SIZED)
+  return wire === wireTypeOf(field) || (field.repeated && wire === Wire.SIZED)
 }
 
 function readField(
@@ -126,10 +126,10 @@ function readField(
     const key = { type: field.keyType, resolvedType: null }
     const entries = parts.map(({ bytes }) => {
       const entry = splitWireFields(bytes, allowance, depth)
-      const read = (kind: Kind, id: number): DecodedValue =>
+      const read = (kind: FieldType, id: number): DecodedValue =>
         readSingle(
           kind,
-          entry.filter((part) => part.id === id && part.wire === wireOf(kind)),
+          entry.filter((part) => part.id === id && part.wire === wireTypeOf(kind)),
           allowance,
           depth,
         )
@@ -139,7 +139,7 @@ function readField(
   }
   if (!field.repeated) return readSingle(field, parts, allowance, depth)
   return parts.flatMap(({ bytes }) => {
-    const number = numberOf(field)
+    const number = packableScalarOf(field)
     if (!number) return [readValue(field, bytes, allowance, depth)]
     const reader = protobuf.Reader.create(bytes)
     const values: DecodedValue[] = []
@@ -150,20 +150,20 @@ function readField(
 
 /** Decodes a non-repeated field. If it occurs several times, the last scalar wins and messages are merged. */
 function readSingle(
-  kind: Kind,
+  kind: FieldType,
   parts: readonly WireField[],
   allowance: DecodeBudget,
   depth: number,
 ): DecodedValue {
   const all = parts.map(({ bytes }) => bytes)
   const bytes = isMessage(kind) && all.length > 1 ? Buffer.concat(all) : all.at(-1)
-  return readValue(kind, bytes ?? (numberOf(kind) ? ZEROS : EMPTY_BYTES), allowance, depth)
+  return readValue(kind, bytes ?? (packableScalarOf(kind) ? ZEROS : EMPTY_BYTES), allowance, depth)
 }
 
-function readValue(kind: Kind, bytes: Buffer, allowance: DecodeBudget, depth: number): DecodedValue {
+function readValue(kind: FieldType, bytes: Buffer, allowance: DecodeBudget, depth: number): DecodedValue {
   if (kind.resolvedType instanceof protobuf.Type)
     return readMessage(kind.resolvedType, bytes, allowance, depth)
-  const number = numberOf(kind)
+  const number = packableScalarOf(kind)
   if (number) return chargeValue(number[1](protobuf.Reader.create(bytes)), allowance)
   return chargeValue(kind.type === 'string' ? utf8Text(bytes) : hexText(bytes), allowance)
 }
@@ -173,15 +173,15 @@ function chargeValue(value: DecodedValue, allowance: DecodeBudget): DecodedValue
   return value
 }
 
-function isMessage({ resolvedType }: Kind): boolean {
+function isMessage({ resolvedType }: FieldType): boolean {
   return resolvedType instanceof protobuf.Type
 }
 
-function wireOf(kind: Kind): number {
-  return numberOf(kind)?.[0] ?? Wire.SIZED
+function wireTypeOf(kind: FieldType): number {
+  return packableScalarOf(kind)?.[0] ?? Wire.SIZED
 }
 
-function numberOf({ resolvedType, type }: Kind): readonly [number, Read] | undefined {
+function packableScalarOf({ resolvedType, type }: FieldType): readonly [number, Read] | undefined {
   if (!(resolvedType instanceof protobuf.Enum)) return PACKABLE_SCALARS.get(type)
   const read: Read = (reader) => {
     const number = reader.int32()

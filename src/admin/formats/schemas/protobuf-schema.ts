@@ -5,12 +5,12 @@ import { decodeError } from './budget.ts'
 import { BUILT_IN_FILES } from './protobuf-built-ins.ts'
 import { addFile, invalidSchemaError, type MessageOutline } from './protobuf-file.ts'
 import { readMessage } from './protobuf-reader.ts'
-import { SCHEMA_PARTS_MAX, type Schema, type SchemaText } from './schema.ts'
+import { SCHEMA_FILES_MAX, type Schema, type SchemaText } from './schema.ts'
 
-/** Imports that registries and compilers have built in, so that they are often not supplied. */
+/** Matches the Google and Confluent imports that registries have built in, so that users often do not supply them. */
 const BUILT_IN = /^(google|confluent)\//
 
-const INDEXES_MAX = 32
+const MESSAGE_INDEXES_MAX = 32
 
 /** Field count limits, because the time that protobufjs needs for a message is quadratic in its fields. */
 const [MESSAGE_FIELDS_MAX, FIELDS_MAX] = [2000, 10_000]
@@ -33,14 +33,14 @@ export function protobufSchema(
   })
   try {
     readUnknownTypesAsBytes(root, root)
-    // Drop unresolved extensions: options extend descriptor.proto, which decoding does not need.
+    // Drop unresolved extensions. Custom options leave them behind, and decoding does not need them.
     root.deferred = []
     root.resolveAll()
   } catch (cause) {
     throw invalidSchemaError(main, cause)
   }
   return {
-    plain(bytes, allowance) {
+    decodePlain(bytes, allowance) {
       const names = messages.map(({ name }) => name)
       const type =
         typeName === undefined ? names.length === 1 && root.lookup(`.${names[0]}`) : root.lookup(typeName)
@@ -49,7 +49,7 @@ export function protobufSchema(
         `set type to one of the messages of ${basename(main.name)}: ${names.join(', ') || 'none'}`,
       )
     },
-    framed(bytes, allowance) {
+    decodeFramed(bytes, allowance) {
       const reader = protobuf.Reader.create(bytes)
       const type = root.lookupType(`.${indexedMessage(messages, reader).name}`)
       return decodeMessage(type, bytes.subarray(reader.pos), allowance)
@@ -89,7 +89,7 @@ function decodeMessage(type: protobuf.Type, bytes: Buffer, allowance: DecodeBudg
  */
 function indexedMessage(messages: readonly MessageOutline[], reader: protobuf.Reader): MessageOutline {
   const count = reader.sint32()
-  if (count < 0 || count > INDEXES_MAX) throw decodeError(`it announces ${count} message indexes`)
+  if (count < 0 || count > MESSAGE_INDEXES_MAX) throw decodeError(`it announces ${count} message indexes`)
   const [first = 0, ...inner] = Array.from({ length: count }, () => reader.sint32())
   let type = messages[first]
   for (const index of inner) type = type?.nested[index]
@@ -104,10 +104,10 @@ function addImports(
 ): void {
   const names = new Set(imports)
   const added = new Set([main.name])
-  // The loop also iterates over the names that it adds.
+  // Imports that are added to `names` inside this loop are visited too.
   for (const name of names) {
-    if (names.size > SCHEMA_PARTS_MAX)
-      throw decodeError(`${basename(main.name)} has more than ${SCHEMA_PARTS_MAX} imports`)
+    if (names.size > SCHEMA_FILES_MAX)
+      throw decodeError(`${basename(main.name)} has more than ${SCHEMA_FILES_MAX} imports`)
     const common = BUILT_IN.test(name) && protobuf.common.get(name)
     if (common) {
       root.addJSON(common.nested ?? {})

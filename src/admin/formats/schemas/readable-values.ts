@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { utcText } from '../../../base/host/utc-text.ts'
 import { decodeError } from './budget.ts'
 
-/** The years 0 to 9999, in seconds since 1970. */
+/** The range of times that can be formatted, the years 0 to 9999, in seconds since 1970. */
 const [SECONDS_MIN, SECONDS_MAX] = [-62_167_219_200n, 253_402_300_799n]
 
 const DECIMAL_BYTES_MAX = 64

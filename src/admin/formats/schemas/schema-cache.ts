@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/host.ts'
 import type { Schema } from './schema.ts'
 
-/** A parsed schema, with the length of its texts. */
+/** A parsed schema, with the length of its source texts, which counts towards the cache limit. */
 export interface LoadedSchema {
   readonly schema: Schema
   readonly characters: number

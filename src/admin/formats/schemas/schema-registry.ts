@@ -1,13 +1,13 @@
 import { errnoOf, type MqError } from '../../../base/errors.ts'
 import type { SchemaSources } from './body-schemas.ts'
 import { decodeError } from './budget.ts'
-import { SCHEMA_CHARACTERS_MAX, SCHEMA_PARTS_MAX, type Schema, type SchemaText } from './schema.ts'
+import { SCHEMA_CHARACTERS_MAX, SCHEMA_FILES_MAX, type Schema, type SchemaText } from './schema.ts'
 import { type LoadedSchema, RETRY_MS, SchemaCache } from './schema-cache.ts'
 
 /** The timeout for fetching a schema with all its references. */
 const TIMEOUT_MS = 5000
 
-/** Maximum registry lookups per `RETRY_MS`, because producers control the schema ids in messages. */
+/** Maximum registry lookups per time window. Limited because producers can put any schema id into a message. */
 const LOOKUPS_MAX = 200
 
 const RESPONSE_BYTES_MAX = 2 * SCHEMA_CHARACTERS_MAX
@@ -43,12 +43,12 @@ export class SchemaRegistry {
   }
 
   /**
-   * @param isGuess whether the id may really be other data. Guesses have a separate rate limit
+   * @param isGuess whether the id may be body bytes that only look like a header. Such ids have their own rate limit
    * @throws MqError
    */
   schemaOf(id: number, isGuess: boolean): Promise<Schema> {
     return this.#cache.get(id, () => {
-      // This throws synchronously, so that the rate limit error is not cached for the id.
+      // Check the lookup rate limit synchronously, so that its error is not cached as the result for this schema id.
       this.#admit(isGuess ? 'guesses' : 'lookups')
       const stop = new AbortController()
       const timer = this.#sources.clock.after(TIMEOUT_MS, () => stop.abort())
@@ -79,8 +79,8 @@ export class SchemaRegistry {
       for (const reference of Array.isArray(registered.references) ? registered.references : []) {
         const [inner, innerName] = [pathOf(reference, what), String(reference.name)]
         if (seen.has(innerName)) continue
-        if (seen.add(innerName).size > SCHEMA_PARTS_MAX)
-          throw decodeError(`${what} has more than ${SCHEMA_PARTS_MAX} references`)
+        if (seen.add(innerName).size > SCHEMA_FILES_MAX)
+          throw decodeError(`${what} has more than ${SCHEMA_FILES_MAX} references`)
         const { schema } = await visit(inner, `reference ${innerName} of ${what}`)
         references.push({ name: innerName, text: schema })
       }

@@ -10,11 +10,11 @@ export interface SchemaText {
 /** A parsed schema. Its methods throw if the bytes do not match it. */
 export interface Schema {
   /** Decodes bytes that have no header before the encoded fields. */
-  plain(bytes: Buffer, allowance: DecodeBudget): DecodeResult
+  decodePlain(bytes: Buffer, allowance: DecodeBudget): DecodeResult
   /** Decodes the bytes that follow the schema id in Confluent's wire format. */
-  framed(bytes: Buffer, allowance: DecodeBudget): DecodeResult
+  decodeFramed(bytes: Buffer, allowance: DecodeBudget): DecodeResult
 }
 
 /** Size limits for a schema including all its references. */
 export const SCHEMA_CHARACTERS_MAX = 1024 * 1024
-export const SCHEMA_PARTS_MAX = 100
+export const SCHEMA_FILES_MAX = 100

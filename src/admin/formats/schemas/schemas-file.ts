@@ -56,7 +56,7 @@ export function readSchemasFile(file: UserFile): SchemasFile {
       }),
     )
   }
-  const access = registry.given && resultOrError(() => accessOf(registry))
+  const access = registry.given && resultOrError(() => registryAccessOf(registry))
   return { registry: access, topics: mapped(topics), queues: mapped(queues) }
 }
 
@@ -69,7 +69,7 @@ function resultOrError<Result>(read: () => Result): Result | Error {
   }
 }
 
-function accessOf(registry: YamlValue): RegistryAccess {
+function registryAccessOf(registry: YamlValue): RegistryAccess {
   const { url, user, password, token } = registry.fields(['url', 'user', 'password', 'token'])
   const parsed = URL.canParse(url.text()) ? new URL(url.text()) : undefined
   if (!parsed || !/^https?:$/.test(parsed.protocol)) throw url.error('must begin with http:// or https://')

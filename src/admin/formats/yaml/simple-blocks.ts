@@ -1,6 +1,6 @@
 import { type Node, Pair, Scalar, YAMLMap, YAMLSeq } from 'yaml'
 
-/** A word without quotes, or a text in double quotes without escapes. */
+/** The regex for a simple YAML scalar: an unquoted word, or a double-quoted text without escapes. */
 const TEXT = String.raw`(?:-?[\w+/](?:[\w.+/*|%@=-]|:(?=[\w*%]))*|"[ !#-\[\]-~]*")`
 
 /** Matches a YAML line: indent, key or dash, spaces, value. A comment may follow, or stand alone. */
@@ -10,7 +10,7 @@ const LINE = new RegExp(
 
 /** Longer lines are left to the full YAML parser, because YAML limits the length of keys and lines. */
 const LINE_LENGTH_MAX = 1000
-const LEVELS_MAX = 8
+const NESTING_DEPTH_MAX = 8
 
 /** A YAML mapping or list whose lines are being parsed. */
 interface Block {
@@ -25,7 +25,7 @@ interface Block {
  */
 export function readSimpleBlocks(text: string): Node | undefined {
   const blocks: Block[] = []
-  /** The key of the previous line, if its value is a block. */
+  /** The previous line's key, if its value is a nested block that the next lines fill. */
   let open: Pair | undefined
   let nextAt = 0
   for (const line of text.split('\n')) {
@@ -59,7 +59,7 @@ function blockFor(
   { at, indent, isItem }: { readonly at: number; readonly indent: number; readonly isItem: boolean },
 ): Block['node'] | undefined {
   if (open || blocks.length === 0) {
-    if (indent <= (blocks.at(-1)?.indent ?? -1) || blocks.length === LEVELS_MAX) return undefined
+    if (indent <= (blocks.at(-1)?.indent ?? -1) || blocks.length === NESTING_DEPTH_MAX) return undefined
     const node = withPosition(isItem ? new YAMLSeq() : new YAMLMap(), at)
     if (open) open.value = node
     blocks.push({ node, indent })

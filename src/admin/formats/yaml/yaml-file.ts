@@ -20,20 +20,20 @@ import { readSimpleBlocks } from './simple-blocks.ts'
 /** Maximum nesting depth of a file. Each mapping counts as two levels, and each list as one. */
 const DEPTH_MAX = 32
 
-const TOO_DEEP = 'lists and tables are nested too deeply'
+const TOO_DEEP_TEXT = 'lists and tables are nested too deeply'
 
-const USE_QUOTES = 'Put a value that begins with * & ! % @ or `, or contains ": " or " #", in quotes'
+const USE_QUOTES_ADVICE = 'Put a value that begins with * & ! % @ or `, or contains ": " or " #", in quotes'
 
 /** Replacement texts for YAML syntax errors, because the parser's own messages can quote secrets. */
 const SYNTAX_PROBLEMS: Readonly<Partial<Record<ErrorCode, string>>> = {
-  BAD_ALIAS: `a * or & must be followed by a name. ${USE_QUOTES}`,
+  BAD_ALIAS: `a * or & must be followed by a name. ${USE_QUOTES_ADVICE}`,
   TAB_AS_INDENT: 'the line is indented with a tab. Use spaces',
-  BAD_SCALAR_START: `a value begins with a reserved character. ${USE_QUOTES}`,
+  BAD_SCALAR_START: `a value begins with a reserved character. ${USE_QUOTES_ADVICE}`,
   BAD_INDENT: 'the line is indented wrongly, or a bracket is not closed',
   BAD_DQ_ESCAPE: 'a backslash in double quotes must be written twice. Or use single quotes',
   MISSING_CHAR: 'a quote, bracket, comma, colon or space is missing',
   MULTILINE_IMPLICIT_KEY: 'a colon, or an ordinary space after it, is missing',
-  BLOCK_AS_IMPLICIT_KEY: `the next line is indented wrongly, or the value has a colon. ${USE_QUOTES}`,
+  BLOCK_AS_IMPLICIT_KEY: `the next line is indented wrongly, or the value has a colon. ${USE_QUOTES_ADVICE}`,
 }
 
 /** A parsed file of YAML or JSON. All scalars are texts, so that a name 007 does not become 7. */
@@ -43,12 +43,12 @@ export class YamlFile {
   #document: Document | undefined
   readonly #file: UserFile
   readonly #text: string
-  #places: LineIndex | undefined
+  #lineIndex: LineIndex | undefined
   readonly #aliasTargets = new Map<Alias, Node>()
   /** How many more values may be read. Limited because YAML aliases let a short file expand to very many values. */
   #readsLeft: number
 
-  /** @throws MqError with the place of the first mistake */
+  /** Parses the file. @throws MqError with the line and column of the first syntax error */
   constructor(file: UserFile) {
     this.#file = file
     this.#text = decodeUserText(file)
@@ -56,9 +56,9 @@ export class YamlFile {
     this.contents = readSimpleBlocks(this.#text) ?? this.#checkedContents()
   }
 
-  /** The whole file with its comments. */
+  /** The parsed YAML document, including its comments. */
   get document(): Document {
-    this.#document ??= this.#parsed()
+    this.#document ??= this.#parseDocument()
     return this.#document
   }
 
@@ -66,12 +66,12 @@ export class YamlFile {
    * Parses the file, checking its depth first: the YAML library recurses, and near the end of the stack V8 can end the
    * process instead of throwing.
    */
-  #parsed(): Document {
+  #parseDocument(): Document {
     const parser = new Parser()
     const tokens: CST.Token[] = []
     for (const lexeme of new Lexer().lex(this.#text)) {
       pushAll(tokens, parser.next(lexeme))
-      if (parser.stack.length > 2 * DEPTH_MAX) throw this.error(parser.offset, TOO_DEEP)
+      if (parser.stack.length > 2 * DEPTH_MAX) throw this.error(parser.offset, TOO_DEEP_TEXT)
     }
     // Turn off the YAML library's duplicate key check, which takes quadratic time.
     const composer = new Composer({ schema: 'failsafe', uniqueKeys: false })
@@ -87,7 +87,7 @@ export class YamlFile {
       const commentAt = this.#text.search(/^[ \t]*\/[/*]/m)
       if (commentAt >= 0 && commentAt <= error.pos[1])
         throw this.error(commentAt, 'a comment must begin with #, not with // or /*')
-      const problem = SYNTAX_PROBLEMS[error.code] ?? `check the indentation. ${USE_QUOTES}`
+      const problem = SYNTAX_PROBLEMS[error.code] ?? `check the indentation. ${USE_QUOTES_ADVICE}`
       throw this.error(error.pos[0], `this is not valid YAML: ${problem}`)
     }
     this.#findAliases()
@@ -96,8 +96,8 @@ export class YamlFile {
 
   /** Formats an offset in the file as `line:column`. */
   placeOf(offset: number): string {
-    this.#places ??= new LineIndex(this.#text)
-    return this.#places.of(offset)
+    this.#lineIndex ??= new LineIndex(this.#text)
+    return this.#lineIndex.of(offset)
   }
 
   error(offset: number, problem: string): MqError {
@@ -119,9 +119,10 @@ export class YamlFile {
     const anchored: Node[] = []
     visit(this.document, {
       Node: (_, node, path) => {
-        if (path.length > DEPTH_MAX) this.#throwAt(node, TOO_DEEP)
-        if (node.tag?.startsWith('!')) this.#throwAt(node, `a ! is not a part of the value. ${USE_QUOTES}`)
-        if (isAlias(node)) this.#alias(node, anchors.get(node.source), path)
+        if (path.length > DEPTH_MAX) this.#throwAt(node, TOO_DEEP_TEXT)
+        if (node.tag?.startsWith('!'))
+          this.#throwAt(node, `a ! is not a part of the value. ${USE_QUOTES_ADVICE}`)
+        if (isAlias(node)) this.#recordAlias(node, anchors.get(node.source), path)
         else if (node.anchor) {
           anchors.set(node.anchor, node)
           anchored.push(node)
@@ -130,11 +131,12 @@ export class YamlFile {
     })
     const used = new Set(this.#aliasTargets.values())
     const unused = anchored.find((node) => isScalar(node) && !used.has(node))
-    if (unused) this.#throwAt(unused, `a word after & is not a part of the value. ${USE_QUOTES}`)
+    if (unused) this.#throwAt(unused, `a word after & is not a part of the value. ${USE_QUOTES_ADVICE}`)
   }
 
-  #alias(node: Alias, target: Node | undefined, path: readonly unknown[]): void {
-    if (!target || path.includes(target)) this.#throwAt(node, `a * names an earlier value. ${USE_QUOTES}`)
+  #recordAlias(node: Alias, target: Node | undefined, path: readonly unknown[]): void {
+    if (!target || path.includes(target))
+      this.#throwAt(node, `a * names an earlier value. ${USE_QUOTES_ADVICE}`)
     this.#aliasTargets.set(node, target)
   }
 

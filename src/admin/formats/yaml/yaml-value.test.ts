@@ -27,7 +27,7 @@ describe('a value in a YAML file', () => {
   })
 
   it('can come from an alias or a merged table', () => {
-    assert.deepEqual(read('a: &x {b: 1, c: 2}\nd: {<<: *x, c: 3}\ne: *x').plain(), {
+    assert.deepEqual(read('a: &x {b: 1, c: 2}\nd: {<<: *x, c: 3}\ne: *x').toPlainValue(), {
       a: { b: '1', c: '2' },
       d: { b: '1', c: '3' },
       e: { b: '1', c: '2' },
@@ -35,7 +35,7 @@ describe('a value in a YAML file', () => {
   })
 
   it('can be JSON with tabs', () => {
-    assert.deepEqual(read('[\n\t{\n\t\t"a":1,\n\t\t"b":[true,null]\n\t}\n]').plain(), [
+    assert.deepEqual(read('[\n\t{\n\t\t"a":1,\n\t\t"b":[true,null]\n\t}\n]').toPlainValue(), [
       { a: '1', b: ['true', null] },
     ])
   })
@@ -50,9 +50,9 @@ describe('a value in a YAML file', () => {
   })
 
   it('must be UTF-8, unlike a comment', () => {
-    assert.deepEqual(read(Buffer.from('# Größe\na: 1', 'latin1')).plain(), { a: '1' })
+    assert.deepEqual(read(Buffer.from('# Größe\na: 1', 'latin1')).toPlainValue(), { a: '1' })
     for (const text of ['a: Größe', 'Größe: 1'])
-      assert.throws(() => read(Buffer.from(text, 'latin1')).plain(), /f\.yaml:1:1: .* not UTF-8/)
+      assert.throws(() => read(Buffer.from(text, 'latin1')).toPlainValue(), /f\.yaml:1:1: .* not UTF-8/)
   })
 
   const levels = Array.from({ length: 12 }, (_, n) => `a${n + 1}: &a${n + 1} [${`*a${n},`.repeat(9)}]`)
@@ -78,7 +78,7 @@ describe('a value in a YAML file', () => {
   for (const [name, text, message] of mistakes)
     it(`is refused with its place and without its text: ${name}`, () => {
       assert.throws(
-        () => read(text).plain(),
+        () => read(text).toPlainValue(),
         (error: Error) => {
           assert.match(error.message, message)
           assert.doesNotMatch(error.message, /hidden/)

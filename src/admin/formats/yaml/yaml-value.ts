@@ -6,7 +6,7 @@ import { REPLACEMENT_CHAR, SAVE_AS_UTF8, type UserFile } from '../../../base/wri
 import { type Bounds, booleanOf, integerOf, wordOf } from '../../../base/written/values.ts'
 import { offsetOf, YamlFile } from './yaml-file.ts'
 
-const NOTHING = /^(|~|null|Null|NULL)$/
+const NULL_PATTERN = /^(|~|null|Null|NULL)$/
 const NUMBER = /^([-+]?\d+(\.\d*)?(e[-+]?\d+)?|0x[\da-f]+|0o[0-7]+)$/i
 
 const NO_COLON = 'a key needs a colon and a space after it. Put a value with a comma in quotes'
@@ -46,7 +46,7 @@ export class YamlValue {
     this.#offset = offset
   }
 
-  /** The whole file, for changes that keep its comments. */
+  /** The YAML document that contains this value, for edits that keep the file's comments. */
   get document(): Document {
     return this.#file.document
   }
@@ -61,10 +61,10 @@ export class YamlValue {
     if (isMap(node)) return 'table'
     if (isSeq(node)) return 'list'
     if (!isScalar(node)) return 'nothing'
-    return node.type === 'PLAIN' && NOTHING.test(String(node.value)) ? 'nothing' : 'text'
+    return node.type === 'PLAIN' && NULL_PATTERN.test(String(node.value)) ? 'nothing' : 'text'
   }
 
-  /** Like `given`, but throws if the key has no value: a list or mapping may have lost its items by mistake. */
+  /** This list or mapping; undefined if its key is missing. Throws if the key has no value, a likely mistake. */
   get whole(): YamlValue | undefined {
     if (this.#node && !this.given)
       throw this.error('has no value. Write [] or {} to empty it, or remove the key to keep it')
@@ -76,10 +76,10 @@ export class YamlValue {
     return this.kind === 'nothing' ? undefined : this
   }
 
-  /** Like `text`, but does not reject the `MISREAD` character, which marks wrongly decoded text. */
+  /** Reads a string, even if it has the replacement character that marks wrongly decoded text. */
   uncheckedText(): string {
     if (this.kind === 'text' && isScalar(this.#node)) return String(this.#node.value)
-    throw this.#mustBe('one value')
+    throw this.#wrongTypeError('one value')
   }
 
   text(): string {
@@ -92,11 +92,11 @@ export class YamlValue {
   flag(): boolean {
     const text = this.kind === 'text' ? this.text().trim() : ''
     const value = booleanOf(text.replace(/^(yes|on)$/i, 'true').replace(/^(no|off)$/i, 'false'))
-    if (value === undefined) throw this.#mustBe('true or false')
+    if (value === undefined) throw this.#wrongTypeError('true or false')
     return value
   }
 
-  /** Like `text`, but converts a number such as 0x10 or 4e6 to plain decimal. */
+  /** Reads a value as a string, converting a number such as 0x10 or 4e6 to plain decimal. */
   numberText(): string {
     const text = this.text().trim()
     return NUMBER.test(text) ? String(Number(text)) : text
@@ -104,20 +104,20 @@ export class YamlValue {
 
   integer(bounds: Bounds): number {
     const value = this.kind === 'text' ? integerOf(this.numberText(), bounds) : undefined
-    if (value === undefined) throw this.#mustBe(`an integer from ${bounds.min} to ${bounds.max}`)
+    if (value === undefined) throw this.#wrongTypeError(`an integer from ${bounds.min} to ${bounds.max}`)
     return value
   }
 
-  word<const Word extends string>(words: readonly Word[]): Word {
+  oneOf<const Word extends string>(words: readonly Word[]): Word {
     const value = this.kind === 'text' ? wordOf(this.text(), words) : undefined
-    if (value === undefined) throw this.#mustBe(`one of ${words.join(', ')}`)
+    if (value === undefined) throw this.#wrongTypeError(`one of ${words.join(', ')}`)
     return value
   }
 
   /** Reads a list. Empty if the value is missing. */
   list(): YamlValue[] {
     const node = this.#node
-    if (!isSeq(node) && this.given) throw this.#mustBe('a list, with "- " before each item')
+    if (!isSeq(node) && this.given) throw this.#wrongTypeError('a list, with "- " before each item')
     return (isSeq(node) ? node.items : []).map((item, index) => {
       const found = this.#file.resolve(item)
       const offset = found ? offsetOf(found) : this.#offset
@@ -131,7 +131,7 @@ export class YamlValue {
    */
   table(onRepeated: (name: string, error: MqError) => void = refuse): Map<string, YamlValue> {
     const node = this.#node
-    if (!isMap(node) && this.given) throw this.#mustBe('a table, with "name: value" in each line')
+    if (!isMap(node) && this.given) throw this.#wrongTypeError('a table, with "name: value" in each line')
     const table = new Map<string, YamlValue>()
     for (const pair of isMap(node) ? node.items : []) {
       const key = this.#file.resolve(pair.key)
@@ -161,11 +161,11 @@ export class YamlValue {
     return Object.fromEntries(entries) as Record<Key, YamlValue>
   }
 
-  plain(): PlainValue {
+  toPlainValue(): PlainValue {
     const { kind } = this
-    if (kind === 'list') return this.list().map((item) => item.plain())
+    if (kind === 'list') return this.list().map((item) => item.toPlainValue())
     if (kind === 'table')
-      return Object.fromEntries([...this.table()].map(([name, each]) => [name, each.plain()]))
+      return Object.fromEntries([...this.table()].map(([name, each]) => [name, each.toPlainValue()]))
     return kind === 'text' ? this.text() : null
   }
 
@@ -183,7 +183,7 @@ export class YamlValue {
     return this.#file.error(this.#offset, `${this.#name || 'the content'} ${problem}`)
   }
 
-  #mustBe(expected: string): MqError {
+  #wrongTypeError(expected: string): MqError {
     return this.error(this.given ? `must be ${expected}` : 'is missing')
   }
 

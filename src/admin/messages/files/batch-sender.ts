@@ -5,8 +5,8 @@ import type { VerbContext } from '../../verb.ts'
 import { StepRateLimiter } from '../resend/resend.ts'
 import type { Destination } from './destination.ts'
 
-const COUNT_MAX = 256
-const BYTES_MAX = 256 * 1024
+const BATCH_MESSAGES_MAX = 256
+const BATCH_BYTES_MAX = 256 * 1024
 
 /** A message with the number of its first line in the input file. */
 export interface NumberedMessage {
@@ -15,7 +15,7 @@ export interface NumberedMessage {
   readonly hashKey: string | undefined
 }
 
-/** Receives the messages of a file in order. After an error, the first `count` of them have been processed. */
+/** Receives the messages of a file in order. Its `count` says how many were processed, also after an error. */
 export interface MessageSink {
   readonly count: number
   /** The line number of the first message that was added but not yet processed. */
@@ -24,7 +24,7 @@ export interface MessageSink {
   flush(): Promise<void>
 }
 
-/** Whether an error is about a message itself, so that nothing was stored. */
+/** Whether a send failed because the message itself is invalid, so that nothing was stored. */
 export function isBadMessage(error: unknown): boolean {
   return (
     error instanceof ClientError && (error.code === 'messageIllegal' || error.code === 'invalidParameter')
@@ -51,7 +51,8 @@ export class BatchSender implements MessageSink {
     this.#context = context
     this.#destination = destination
     this.#rateLimiter = new StepRateLimiter(context, rate)
-    this.#countMax = rate === undefined ? COUNT_MAX : Math.min(COUNT_MAX, Math.ceil(rate / 10))
+    this.#countMax =
+      rate === undefined ? BATCH_MESSAGES_MAX : Math.min(BATCH_MESSAGES_MAX, Math.ceil(rate / 10))
   }
 
   get waitingLine(): number | undefined {
@@ -61,7 +62,7 @@ export class BatchSender implements MessageSink {
   async add(next: NumberedMessage): Promise<void> {
     const [first] = this.#waiting
     const bytes = Buffer.byteLength(next.message.body)
-    const isFull = this.#waiting.length >= this.#countMax || this.#waitingBytes + bytes > BYTES_MAX
+    const isFull = this.#waiting.length >= this.#countMax || this.#waitingBytes + bytes > BATCH_BYTES_MAX
     const queue = await this.#destination.queueOf(next.message, next.hashKey)
     const isElsewhere = queue !== this.#queue || first?.hashKey !== next.hashKey
     if (first && (isFull || isElsewhere || isDelayed(first) || isDelayed(next))) await this.flush()
@@ -77,7 +78,7 @@ export class BatchSender implements MessageSink {
       await this.#send(this.#waiting.length)
     } catch (error) {
       if (this.#waiting.length === 1 || !isBadMessage(error)) throw error
-      // Resend singly, to find the bad message or to get under a limit that only the batch exceeds.
+      // Resend the messages one by one, to find the invalid one or to get under a size limit that the batch exceeds.
       while (this.#waiting.length > 0) await this.#send(1)
     }
     this.#waitingBytes = 0

@@ -17,7 +17,7 @@ export class Destination {
   readonly #partitioning: Partitioning
   readonly #cluster: Cluster
   #range: Promise<QueueRange> | undefined
-  #loaded: readonly MessageQueue[] | undefined
+  #loadedQueues: readonly MessageQueue[] | undefined
 
   constructor(
     cluster: Cluster,
@@ -29,10 +29,10 @@ export class Destination {
     this.producer = producer
     this.queues = queues
     this.#partitioning = partitioning
-    this.#loaded = queues
+    this.#loadedQueues = queues
   }
 
-  /** The queue for the key of a message. Undefined if the producer chooses, also by `hashKey`. */
+  /** Returns the queue for a message's key. Undefined if the producer should choose the queue. */
   async queueOf(
     { body, keys, properties: own, topic }: Message,
     hashKey: string | undefined,
@@ -45,12 +45,12 @@ export class Destination {
       this.#range ??= this.#rangeOf(topic)
       return this.#range
     })
-    return index === undefined ? undefined : this.#loaded?.[index]
+    return index === undefined ? undefined : this.#loadedQueues?.[index]
   }
 
   async #rangeOf(topic: string): Promise<QueueRange> {
-    this.#loaded ??= await this.#load(topic)
-    const queues = this.#loaded
+    this.#loadedQueues ??= await this.#load(topic)
+    const queues = this.#loadedQueues
     const range = {
       count: queues.length,
       keepsKeysTogether: queues[0]?.brokerName === queues.at(-1)?.brokerName,

@@ -3,7 +3,7 @@ import { type Line, LineError } from '../../../base/written/lines.ts'
 import { EXPORT_KEY, NO_VALUE } from './exported-message.ts'
 import { messageReader } from './message-formats.ts'
 
-/** How much of a file is checked ahead. The lines are buffered in memory, as a pipe cannot be read twice. */
+/** How much of an input file is validated before sending. It is buffered, as a pipe cannot be read twice. */
 const CHECKED_CHARACTERS_MAX = 64 * 1024 * 1024
 
 /** An error in the input file that was found before the first message was sent. */
@@ -27,7 +27,7 @@ export async function* withExportChecked(
       if (check.isOver) yield* waiting.splice(0)
     }
   } catch (error) {
-    // As for any other file, the lines before an unreadable one are still sent.
+    // On a read error, still send the buffered lines, as for a file that is not an export.
     if (!(error instanceof EarlyLineError)) yield* waiting
     throw error
   }
@@ -47,7 +47,7 @@ class ExportCheck {
   /** @throws EarlyLineError */
   add(line: Line): void {
     if (this.isOver) return
-    // Skipped lines are buffered too, so they count towards the limit.
+    // Lines before `--from-line` are not checked but still buffered, so they count towards the memory limit.
     this.#characters += line.text.length + 1
     const isOther = line.text.trim() !== '' && !line.text.includes(`"${EXPORT_KEY}"`)
     this.isOver = isOther || this.#characters > CHECKED_CHARACTERS_MAX
@@ -62,7 +62,7 @@ function lacksValue(line: Line): boolean {
     return false
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    // Other errors in a line are reported later, when that line is sent.
+    // Look only for a null value. Other errors in a line are reported later, when that line is sent.
     return error.message === NO_VALUE
   }
 }

@@ -17,7 +17,7 @@ import { EXPORT_KEY, exportedMessage } from './exported-message.ts'
 export const messageFormats = ['lines', 'ndjson', 'csv'] as const
 export type MessageFormat = (typeof messageFormats)[number]
 
-const AS_LINES = 'To send each line as it is, add --format lines'
+const FORMAT_LINES_HINT = 'To send each line as it is, add --format lines'
 
 /** Matches the name of a CSV column that holds one message property. */
 const PROPERTY = /^propert(?:y|ies)\.(.+)$/i
@@ -32,7 +32,7 @@ interface MessageEntry {
 
 /** Finds the messages in the lines of a file. Its methods throw LineError. */
 export interface MessageReader {
-  /** @returns the message that the line completes */
+  /** Takes the next line. Returns the message that ends with this line, if any. */
   add(line: Line): MessageEntry | undefined
   /** First line of a message that is not complete yet. */
   readonly openLine?: number | undefined
@@ -54,7 +54,7 @@ export function messageReader(format: MessageFormat, isGuessed = false): Message
     add: ({ number, text }) => {
       if (text.trim() === '') return undefined
       if (mayBeTable && isHeader(text))
-        throw new LineError(number, `this is the header of a table. Add --format csv. ${AS_LINES}`)
+        throw new LineError(number, `this is the header of a table. Add --format csv. ${FORMAT_LINES_HINT}`)
       mayBeTable = false
       return { line: number, read: (nowMs) => read(text, nowMs) }
     },
@@ -83,7 +83,7 @@ function jsonMessage(json: string, nowMs: number): FileMessage {
   if (members.some(([name]) => name === EXPORT_KEY)) return exportedMessage(new Map(members))
   for (const [name, value] of members) {
     const field = fieldOf(name)
-    if (!field) throw invalidParameterError(`key ${unknownField(name, AS_LINES)}`)
+    if (!field) throw invalidParameterError(`key ${unknownField(name, FORMAT_LINES_HINT)}`)
     if (texts.has(field)) throw invalidParameterError(`${field} is given twice`)
     texts.set(field, fieldText(field, value))
     if (field === 'properties' && value !== 'null') properties = jsonProperties(value)
@@ -108,7 +108,10 @@ function jsonProperties(json: string): [string, string][] {
 type Column = Field | { readonly property: string } | undefined
 
 class CsvMessages implements MessageReader {
-  readonly #csv = new CsvReader(hasBody, `the first row must name the columns, one of them body. ${AS_LINES}`)
+  readonly #csv = new CsvReader(
+    hasBody,
+    `the first row must name the columns, one of them body. ${FORMAT_LINES_HINT}`,
+  )
   #columns: readonly Column[] | undefined
 
   get openLine(): number | undefined {

@@ -44,9 +44,9 @@ export async function sendFile(
 ): Promise<Output> {
   const { topic } = order.shared
   const sender = new BatchSender(context, destination, rate)
-  const stop = await new FileFeeder(context, order, sender).run(isStoredNdjson(order))
+  const stop = await new FileFeeder(context, order, sender).run(isRegularNdjsonFile(order))
   const { count: sent, unconfirmedCount: unsure } = sender
-  // Rethrow an error that no input line caused, so that it is printed with its usual hint.
+  // Rethrow an error that is not about an input line, so that the CLI prints it with its usual hint.
   if (stop && sent === 0 && !isAboutLine(stop.error)) throw stop.error
   const note = unsure === 0 ? '' : ` Of these, ${unsure} were not flushed or copied to a slave in time.`
   const output = done(`Sent ${countText(sent, 'message')} to ${topic}.${note}`, {
@@ -58,17 +58,17 @@ export async function sendFile(
   if (!stop) return output
   const doubt = isUnreachableError(stop.error) ? ' The last batch may have been stored too.' : ''
   const next = `The messages before this line were sent.${doubt} To continue, add --from-line ${stop.line}`
-  return { ...output, failure: `${problemOf(order, stop)}${sent === 0 ? '' : `\n  ${next}`}` }
+  return { ...output, failure: `${stopErrorText(order, stop)}${sent === 0 ? '' : `\n  ${next}`}` }
 }
 
-/** Checks a file as `sendFile` does, except for the limits of brokers. */
+/** Validates the messages of a file without sending them. Broker-side limits are not checked. */
 export async function checkFile(context: VerbContext, order: SendFileOptions): Promise<Output> {
   const checker = new MessageChecker(context)
   const stop = await new FileFeeder(context, order, checker).run(false)
   if (stop && !isAboutLine(stop.error)) throw stop.error
   const valid = checker.count
   const output = done(`Found ${countText(valid, 'valid message')}. Nothing was sent.`, { valid, sent: 0 })
-  return { ...output, failure: stop && problemOf(order, stop) }
+  return { ...output, failure: stop && stopErrorText(order, stop) }
 }
 
 /** Why and where sending a file stopped before its end. */
@@ -79,7 +79,7 @@ interface SendStop {
 }
 
 /** Whether the input is a regular NDJSON file. Lines from standard input or a pipe in /dev are sent as they arrive. */
-function isStoredNdjson({ format, path }: SendFileOptions): boolean {
+function isRegularNdjsonFile({ format, path }: SendFileOptions): boolean {
   return format === 'ndjson' && path !== '-' && !path.startsWith('/dev/')
 }
 
@@ -87,7 +87,7 @@ function isAboutLine(error: MqError): boolean {
   return error instanceof LineError || isBadMessage(error)
 }
 
-function problemOf({ path }: SendFileOptions, { error, line }: SendStop): string {
+function stopErrorText({ path }: SendFileOptions, { error, line }: SendStop): string {
   return `${path === '-' ? 'standard input' : path}:${line}: ${error.message}`
 }
 
@@ -113,7 +113,7 @@ class FileFeeder {
       for await (const lines of checksExport ? withExportChecked(parts, fromLine) : parts)
         await this.#feedLines(lines)
       this.#reader.end?.()
-      // The line just after the last one is valid: a command that was interrupted at the end reports it.
+      // Allow a start line just after the last line, where an interrupted send may have told the user to resume.
       if (this.#order.fromLine > this.#nextLine)
         throw new MqError(
           'invalidParameter',

@@ -21,7 +21,7 @@ import type { Row, VerbContext } from '../../verb.ts'
 import { filterGroupMessages } from './own-messages.ts'
 import { findCopy, resend, StepRateLimiter } from './resend.ts'
 
-/** Messages that are moved before the offset of the group is committed. */
+/** How many messages are moved between two commits of the consumer group's offset. */
 const BATCH_COUNT = 32
 
 /** The options of a backlog rescue, which moves a group's unread messages to a topic with more queues. */
@@ -33,7 +33,7 @@ export interface RescueOptions {
   /** The target topic's queue count per broker. */
   readonly queueCount: number
   readonly partitioning: Partitioning
-  /** Messages per second. Undefined: no limit. */
+  /** The rate limit in messages per second. Undefined: no limit. */
   readonly rate: number | undefined
   /** Whether to continue although clients of the group are connected. */
   readonly isForced: boolean
@@ -45,11 +45,11 @@ interface MessagePosition {
   readonly queueOffset: number
 }
 
-/** Result of a rescue. */
+/** The result of moving a consumer group's backlog to another topic. */
 interface RescueResult {
-  /** One row per queue. */
+  /** The output rows, one per queue whose backlog was moved. */
   readonly rows: Row[]
-  /** How many messages an earlier run moved and the group has since consumed. The group does not get them again. */
+  /** How many messages an earlier run had moved, and the group has already consumed in the target topic. */
   readonly consumed: number
   /** Whether unread messages are left behind an open Kafka transaction. */
   readonly isHeld: boolean
@@ -80,7 +80,7 @@ export async function backlogsOf(
     if (address === undefined) return []
     const min = await admin.minOffset(queue)
     const committed = (await admin.committedOffset(group, queue)) ?? min
-    if (committed < min) await refuseRetained(cluster, group, { queue, address }, min)
+    if (committed < min) await refuseUnreadRetained(cluster, group, { queue, address }, min)
     const from = Math.max(committed, min)
     return [{ queue, address, from, end: await admin.maxOffset(queue), isHeld: false }]
   })
@@ -100,8 +100,8 @@ export async function backlogsOf(
   return backlogs.flat()
 }
 
-/** Refuses a rescue if a Kafka group has unread retained records before `min`, which its commits would skip. */
-async function refuseRetained(
+/** Refuses to move a backlog if a Kafka group has unread records before offset `min`, which the move would skip. */
+async function refuseUnreadRetained(
   cluster: Cluster,
   group: string,
   { address, queue }: QueueLocation,
@@ -110,7 +110,7 @@ async function refuseRetained(
   const { brokerName, queueId, topic } = queue
   const stats = await consumeStatsOf(cluster, address, { consumerGroup: group, topic })
   const next = [...(stats?.offsetTable ?? [])].find(([each]) => each.queueId === queueId)?.[1].consumerOffset
-  // RocketMQ reports a group's offset even if the message there has expired, so only TernMQ is checked.
+  // Check only TernMQ brokers: on RocketMQ, an offset before the queue's start just means that messages expired.
   if (next === undefined || next >= min || (await statusAt(cluster, address)) === undefined) return
   throw new ClientError(
     'invalidParameter',
@@ -140,7 +140,7 @@ export async function rescue(context: VerbContext, order: RescueOptions): Promis
   const failover = new Failover(context)
   const rows: Row[] = []
   const skipped: MessagePosition[] = []
-  // To keep a low rate even, a batch holds at most a tenth of a second's messages.
+  // To keep a low rate limit smooth, a batch holds at most a tenth of a second's messages.
   const count = Math.min(Math.ceil((order.rate ?? Number.POSITIVE_INFINITY) / 10), BATCH_COUNT)
   let done = 0
   context.progress(0, total, `messages of ${order.topic}`)
@@ -151,7 +151,7 @@ export async function rescue(context: VerbContext, order: RescueOptions): Promis
       backlog.queue.brokerName,
       await failover.run(backlog, () => prepareTarget(context, order, backlog)),
     )
-  // Kafka producers keep each key on one broker.
+  // Keep each key in one queue only if Kafka producers have sent all its messages to the same broker.
   const keepsKeysTogether =
     new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1 ||
     (await spreadPartitionsOf(cluster, order.topic))?.isPinned === true
@@ -220,8 +220,8 @@ async function countConsumed(
   return consumed
 }
 
-/** Whether an access policy can hide individual messages of a topic. */
-function mayHide(topic: string): boolean {
+/** Whether ACL policies can hide single messages of this topic from a user, as in retry and system topics. */
+function mayHideMessages(topic: string): boolean {
   return groupOfTopic(topic) !== undefined || isSystemTopic(topic)
 }
 
@@ -232,7 +232,7 @@ function mayHide(topic: string): boolean {
 async function nextToMove(reader: QueueReader, countMax: number): Promise<MessageExt[]> {
   const { offset, queue } = reader
   const messages = await reader.next(countMax)
-  if (!mayHide(queue.topic) || reader.offset === offset) return messages
+  if (!mayHideMessages(queue.topic) || reader.offset === offset) return messages
   const beforeGap = messages.filter(({ queueOffset }, at) => queueOffset === offset + at)
   reader.offset = offset + beforeGap.length
   if (beforeGap.length > 0) return beforeGap
@@ -261,10 +261,10 @@ class BacklogMover {
   readonly #backlog: Backlog
   readonly #reader: QueueReader
   readonly #failover: Failover
-  /** The offsets in the current batch that were sent (`#sent`) and that are complete (`#handled`). */
-  readonly #sent = new Set<number>()
-  readonly #handled = new Set<number>()
-  #committed: number | undefined
+  /** Offsets of the current batch whose copy was sent. `#handledOffsets` has those that are finished. */
+  readonly #sentOffsets = new Set<number>()
+  readonly #handledOffsets = new Set<number>()
+  #committedOffset: number | undefined
   /**
    * Whether an earlier run may have moved the next messages: the group was reset since then, or the
    * commit after them failed.
@@ -299,13 +299,14 @@ class BacklogMover {
   async *moveAll(pace: StepRateLimiter, countMax: number): AsyncGenerator<number> {
     const { signal } = this.#context
     const { from, end } = this.#backlog
-    if (end > from && !signal.aborted) await this.#failover.run(this.#reader, () => this.#acceptReset())
+    if (end > from && !signal.aborted)
+      await this.#failover.run(this.#reader, () => this.#pullToAllowCommits())
     while (!this.#isAtEnd && this.#reader.offset < end) {
       await pace.step(Math.min(countMax, end - this.#reader.offset))
       if (signal.aborted) return
       const before = this.#reader.offset
-      this.#sent.clear()
-      this.#handled.clear()
+      this.#sentOffsets.clear()
+      this.#handledOffsets.clear()
       const handled = await this.#failover.run(this.#reader, () =>
         this.#moveNext(countMax).catch((error: unknown) => {
           this.#reader.offset = before
@@ -316,10 +317,10 @@ class BacklogMover {
     }
   }
 
-  /** Repeats the last offset commit, which a crashed broker or its successor may have lost. */
+  /** Repeats the last offset commit, which may have been lost in a broker crash or failover. */
   async commitAgain(): Promise<void> {
     const { admin } = this.#context.cluster.client
-    const offset = this.#committed
+    const offset = this.#committedOffset
     if (offset === undefined) return
     await this.#failover.run(this.#reader, async () => {
       const known = await admin.committedOffset(this.#options.group, this.#backlog.queue)
@@ -328,10 +329,10 @@ class BacklogMover {
   }
 
   /** Sends a pull for the group. After an offset reset, a broker ignores all commits until the group's next pull. */
-  async #acceptReset(): Promise<void> {
+  async #pullToAllowCommits(): Promise<void> {
     const { queue, from } = this.#backlog
-    // Check first: pulling as the group would postpone a hidden retry, which the group would then get twice.
-    if (mayHide(queue.topic))
+    // Check read access first: pulling as the group would requeue a retry hidden from this user, and duplicate it.
+    if (mayHideMessages(queue.topic))
       await nextToMove(
         new QueueReader(this.#context.cluster, this.#reader.address, { queue, offset: from }),
         1,
@@ -371,11 +372,11 @@ class BacklogMover {
     const own = await filterGroupMessages(this.#context.cluster, this.#options.group, this.#reader, messages)
     await this.#moveConcurrently(own)
     await this.#commit(last.queueOffset + 1)
-    if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)
-    this.#committed = last.queueOffset + 1
+    if (this.#committedOffset === undefined) await this.#checkCommitted(last.queueOffset + 1)
+    this.#committedOffset = last.queueOffset + 1
     // A run that was killed may already have moved any message of the first batch.
     const isNearStart = last.queueOffset + 1 < this.#backlog.from + BATCH_COUNT
-    if (own.length > 0) this.#mayBeCopied = isNearStart || this.#handled.size > this.#sent.size
+    if (own.length > 0) this.#mayBeCopied = isNearStart || this.#handledOffsets.size > this.#sentOffsets.size
     return last.queueOffset + 1 - before
   }
 
@@ -401,20 +402,20 @@ class BacklogMover {
     const { cluster } = this.#context
     const { into } = this.#options
     const offset = message.queueOffset
-    if (this.#handled.has(offset)) return
+    if (this.#handledOffsets.has(offset)) return
     const where = { address: this.#reader.address, topic: into }
-    const wasSent = this.#sent.has(offset)
+    const wasSent = this.#sentOffsets.has(offset)
     const copy = this.#mayBeCopied || wasSent ? await findCopy(cluster, message, where) : undefined
     if (copy && !wasSent) {
-      this.#handled.add(offset)
+      this.#handledOffsets.add(offset)
       const { queueId, queueOffset } = copy
       const { brokerName } = this.#backlog.queue
       this.skipped.push({ queue: { topic: into, brokerName, queueId }, queueOffset })
       return
     }
-    this.#sent.add(offset)
+    this.#sentOffsets.add(offset)
     if (!copy) await resend(cluster, message, { ...where, queueId, drop: [] })
-    this.#handled.add(offset)
+    this.#handledOffsets.add(offset)
     this.#movedCount++
   }
 
@@ -431,7 +432,7 @@ class BacklogMover {
     )
   }
 
-  /** Whether an offset range has no messages. Brokers report commits past Kafka markers and aborted records. */
+  /** Whether an offset range has no messages, only Kafka transaction markers or aborted records. */
   async #isEmpty(offset: number, end: number): Promise<boolean> {
     const { address, queue } = this.#reader
     const [next] = await new QueueReader(this.#context.cluster, address, { queue, offset }).next(1)

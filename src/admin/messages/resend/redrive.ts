@@ -46,7 +46,7 @@ export interface RedriveCounts {
 
 interface RedriveResult {
   readonly counts: RedriveCounts
-  /** The number of dead letters that failed permanently: repeating the command cannot send them. */
+  /** The number of dead letters that can never be redriven, even by repeating the command. */
   readonly hopeless: number
   /** Why the last of the failed dead letters was not sent. */
   readonly reason: string | undefined
@@ -58,7 +58,7 @@ interface DeadLetterBatch {
   readonly place: QueueLocation
 }
 
-/** A queue with dead letters, up to an offset. */
+/** A queue of a dead-letter topic, with the offset at which reading stops. */
 interface DeadLetterQueue {
   readonly reader: QueueReader
   readonly end: number
@@ -67,7 +67,7 @@ interface DeadLetterQueue {
 /** How dead letters are sent again. */
 interface RedriveRules {
   readonly target: RedriveTarget
-  /** Dead letters per second. */
+  /** The rate limit in dead letters per second. */
   readonly rate: number | undefined
   readonly again: boolean
   readonly partitioning: Partitioning
@@ -143,7 +143,7 @@ export async function redrive(
 ): Promise<RedriveResult> {
   const failover = new Failover(context)
   const run = new Redrive(context, { ...rules, group: choice.group }, failover)
-  // To keep a low rate even, a batch holds at most a tenth of a second's dead letters.
+  // To keep a low rate limit smooth, a batch holds at most a tenth of a second's dead letters.
   const countMax = rules.rate === undefined ? undefined : Math.ceil(rules.rate / 10)
   const taken = (): number => run.counts.redriven + run.counts.failed - run.hopeless
   for await (const letters of readDeadLetters(context, choice, failover, taken, countMax))
@@ -164,10 +164,10 @@ class Redrive implements RedriveResult {
   /** The dead letters of the current batch that have no result yet. */
   #pending = new Set<MessageExt>()
   /** The pending dead letters whose copies a broker may already have stored. */
-  readonly #sent = new Set<MessageExt>()
+  readonly #possiblySent = new Set<MessageExt>()
   /** By address: whether a broker stores the messages of a connection in their order. */
   readonly #keepsOrder = new Map<string, boolean>()
-  readonly #ranges = new Map<string, QueueRange>()
+  readonly #targetQueueRanges = new Map<string, QueueRange>()
 
   constructor(
     context: VerbContext,
@@ -184,7 +184,7 @@ class Redrive implements RedriveResult {
   /** Resends a batch of dead letters. Returns false if their broker remains unavailable. */
   async send({ place, messages }: DeadLetterBatch): Promise<boolean> {
     this.#pending = new Set(messages)
-    this.#sent.clear()
+    this.#possiblySent.clear()
     try {
       await this.#failover.run(place, () => this.#sendPending(place.address))
       return true
@@ -200,9 +200,9 @@ class Redrive implements RedriveResult {
     const { again, target } = this.#rules
     const copies = new RedrivenCopies(cluster, this.#group)
     await mapConcurrently([...this.#pending], (message) =>
-      this.#attempt(message, async () => {
+      this.#tryWithTargetTopic(message, async () => {
         if (signal.aborted || again || !(await copies.has({ address, message }, target))) return
-        this.#recordResult(message, this.#sent.has(message) ? 'redriven' : 'skipped')
+        this.#recordResult(message, this.#possiblySent.has(message) ? 'redriven' : 'skipped')
       }),
     )
     const queueIds = target === 'retry' ? undefined : await this.#chooseQueues(address)
@@ -212,9 +212,9 @@ class Redrive implements RedriveResult {
     // Keep RETRY_TOPIC only for the retry topic, whose consumers read the message's original topic from it.
     const drop = target === 'retry' ? [] : [PropertyName.RETRY_TOPIC]
     const sendOne = (message: MessageExt): Promise<void> =>
-      this.#attempt(message, async (topic) => {
+      this.#tryWithTargetTopic(message, async (topic) => {
         if (signal.aborted) return
-        this.#sent.add(message)
+        this.#possiblySent.add(message)
         await resend(cluster, message, {
           address,
           topic,
@@ -224,14 +224,14 @@ class Redrive implements RedriveResult {
         })
         this.#recordResult(message, 'redriven')
       })
-    await mapConcurrently(due, sendOne, (await this.#isInOrder(address)) ? undefined : 1)
+    await mapConcurrently(due, sendOne, (await this.#storesInOrder(address)) ? undefined : 1)
   }
 
-  /** Chooses each pending dead letter's queue in its original topic. Done before sending, which must stay in order. */
+  /** Picks a queue in the original topic for each pending dead letter, up front so that the sends stay in order. */
   async #chooseQueues(address: string): Promise<Map<MessageExt, number | undefined>> {
     const queueIds = new Map<MessageExt, number | undefined>()
     for (const message of [...this.#pending])
-      await this.#attempt(message, async (topic) => {
+      await this.#tryWithTargetTopic(message, async (topic) => {
         queueIds.set(
           message,
           await this.#rules.partitioning.indexOf(storedMessageOf(message), () =>
@@ -245,7 +245,7 @@ class Redrive implements RedriveResult {
   /** Returns the target queues on one broker. A copy stays on its broker, even if the topic spans several. */
   async #rangeOf(topic: string, address: string): Promise<QueueRange> {
     const key = `${address} ${topic}`
-    const known = this.#ranges.get(key)
+    const known = this.#targetQueueRanges.get(key)
     if (known) return known
     const route = await this.#context.cluster.client.admin.route(topic).catch(allowMissingTopic)
     const [only, second] = route?.queueDatas ?? []
@@ -258,12 +258,12 @@ class Redrive implements RedriveResult {
       keepsKeysTogether: true,
       partitions: places && { places, indexOf },
     }
-    if (route) this.#ranges.set(key, range)
+    if (route) this.#targetQueueRanges.set(key, range)
     return range
   }
 
   /** Whether a broker stores one connection's messages in order. RocketMQ does not, as it uses several threads. */
-  async #isInOrder(address: string): Promise<boolean> {
+  async #storesInOrder(address: string): Promise<boolean> {
     const isInOrder =
       this.#keepsOrder.get(address) ?? (await statusAt(this.#context.cluster, address)) !== undefined
     this.#keepsOrder.set(address, isInOrder)
@@ -274,7 +274,7 @@ class Redrive implements RedriveResult {
    * Runs a step with the target topic of a dead letter. Counts and prints its failure.
    * @throws ClientError while the broker is unavailable
    */
-  async #attempt(message: MessageExt, step: (topic: string) => Promise<void>): Promise<void> {
+  async #tryWithTargetTopic(message: MessageExt, step: (topic: string) => Promise<void>): Promise<void> {
     const topic = targetTopicOf(message, this.#group, this.#rules.target)
     try {
       if (topic === undefined) throw new ClientError('messageIllegal', NO_ORIGIN_TOPIC_TEXT)
@@ -299,13 +299,13 @@ class Redrive implements RedriveResult {
   }
 }
 
-/** Returns the FIRST_POP_TIME property to copy. After a restart, a broker can tell only from it that the group pops. */
+/** Returns the FIRST_POP_TIME property for a redriven copy. It tells a restarted broker that the group uses pop. */
 function popMarkOf({ properties }: MessageExt): [string, string][] {
   const time = properties.get(PropertyName.FIRST_POP_TIME)
   return time === undefined ? [] : [[PropertyName.FIRST_POP_TIME, time]]
 }
 
-/** Warns if the broker runs RocketMQ, which does not deliver its retry topic to every kind of group. */
+/** Warns if the broker runs RocketMQ, where some kinds of consumer group never read their retry topic. */
 export async function checkRetryTarget(context: VerbContext, group: string): Promise<void> {
   const { cluster } = context
   const readers = await readersIfTopicExists(cluster, dlqTopicOf(group), { from: { offset: 0 } })
@@ -337,7 +337,7 @@ function printFailure(
   context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }
 
-/** Pulls dead letters. Warns once of gaps, so that nobody deletes the topic believing that all were handled. */
+/** Pulls dead letters in batches. Warns once if offsets are skipped, so that nobody assumes all were handled. */
 async function* pullBatches(
   context: VerbContext,
   queues: readonly DeadLetterQueue[],

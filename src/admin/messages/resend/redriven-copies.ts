@@ -8,7 +8,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { isOutage } from '../../cluster/failover.ts'
 import { findCopy } from './resend.ts'
 
-/** Redrive targets: `retry` reaches only the dead letter's group, `origin` its original topic with all its groups. */
+/** Where a dead letter can be redriven: `retry` reaches only its group, `origin` all groups of its original topic. */
 export const redriveTargets = ['retry', 'origin'] as const
 
 export type RedriveTarget = (typeof redriveTargets)[number]
@@ -35,7 +35,7 @@ export class RedrivenCopies {
     this.#group = group
   }
 
-  /** Whether a dead letter was sent to a target before. */
+  /** Whether a dead letter has already been redriven to this target. */
   async has(
     { address, message }: { readonly address: string; readonly message: MessageExt },
     target: RedriveTarget,
@@ -49,20 +49,20 @@ export class RedrivenCopies {
     return false
   }
 
-  /** The retry topics for pops that have messages. A TernMQ broker stores the copies there if the group pops. */
+  /** Returns the group's non-empty pop retry topics, where TernMQ stores redriven copies if the group uses pop. */
   #popTopicsOf(address: string, origin: string): Promise<string[]> {
     const key = `${address} ${origin}`
     const names = retryTopicsOf({ group: this.#group, topic: origin })
     const found =
       this.#popTopics.get(key) ??
-      Promise.all(names.map((name) => this.#isUsed(address, name))).then((used) =>
+      Promise.all(names.map((name) => this.#hasHadMessages(address, name))).then((used) =>
         names.filter((_, at) => used[at]),
       )
     this.#popTopics.set(key, found)
     return found
   }
 
-  async #isUsed(address: string, topic: string): Promise<boolean> {
+  async #hasHadMessages(address: string, topic: string): Promise<boolean> {
     try {
       const fields = { topic, queueId: 0, consumerGroup: this.#group }
       return (

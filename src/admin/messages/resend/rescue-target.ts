@@ -63,7 +63,7 @@ async function groupsAt(
   return new Set(lists.flat())
 }
 
-/** Names the Kafka retention settings that a topic has. They are the same on all broker groups of a Kafka cluster. */
+/** Names the Kafka retention settings that are set on a topic. */
 async function kafkaSettingsOf(
   cluster: Cluster,
   [broker]: readonly BrokerAddress[],
@@ -81,7 +81,7 @@ async function kafkaSettingsOf(
   )
 }
 
-/** Treats a denied request or an outage as an empty list: the rescue needs no such right, and waits out restarts. */
+/** A `catch` handler that returns an empty list for a denied request or an outage, which must not stop a rescue. */
 function noneIfUnavailable(error: unknown): string[] {
   if (isForbidden(error) || isOutage(error)) return []
   throw error

@@ -1,5 +1,5 @@
 import { ClientError } from '../../../client/client-error.ts'
-import { unsearchedIn } from '../../../protocol/body/unsearched.ts'
+import { findUnsearchedRemark } from '../../../protocol/body/unsearched.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { formerIdsOf } from '../../../protocol/message/import-mark.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
@@ -25,7 +25,7 @@ export function idOf(message: MessageExt): string {
   return message.properties.get(PropertyName.UNIQ_KEY) ?? offsetIdOf(message)
 }
 
-/** The offset ids of a message. An imported dead letter also has the ids from its earlier clusters. */
+/** Returns a message's offset ids: its own and, for an imported dead letter, those from its earlier clusters. */
 export function offsetIdsOf(message: MessageExt): string[] {
   return [offsetIdOf(message), ...formerIdsOf(message, (name) => message.properties.get(name))]
 }
@@ -57,7 +57,7 @@ export async function resend(
   }
 }
 
-interface SearchPlace {
+interface SearchLocation {
   readonly address: string
   readonly topic: string
   /** For a pop retry topic: the consumer group whose permissions apply. */
@@ -68,7 +68,7 @@ interface SearchPlace {
 export async function findCopy(
   cluster: Cluster,
   message: MessageExt,
-  place: SearchPlace,
+  place: SearchLocation,
 ): Promise<MessageExt | undefined> {
   const there = await findWithSameId(cluster, message, place)
   return there.find((each) => isCopyOf(each, message))
@@ -82,14 +82,14 @@ export function isCopyOf({ properties }: MessageExt, message: MessageExt): boole
 export async function findWithSameId(
   cluster: Pick<Cluster, 'broker'>,
   message: MessageExt,
-  place: SearchPlace,
+  place: SearchLocation,
 ): Promise<MessageExt[]> {
   let found: MessageExt[] = []
   for (let endMs = Number.MAX_SAFE_INTEGER; ; ) {
-    const { messages, remark } = await searchUpTo(cluster, message, place, endMs)
+    const { messages, remark } = await searchByIdUpToTime(cluster, message, place, endMs)
     const known = new Set(found.map(({ commitLogOffset }) => commitLogOffset))
     found = [...messages.filter(({ commitLogOffset }) => !known.has(commitLogOffset)), ...found]
-    const gap = unsearchedIn(remark)
+    const gap = findUnsearchedRemark(remark)
     if (!gap) return found
     if (gap.untilMs >= endMs)
       throw new ClientError(
@@ -100,10 +100,10 @@ export async function findWithSameId(
   }
 }
 
-async function searchUpTo(
+async function searchByIdUpToTime(
   cluster: Pick<Cluster, 'broker'>,
   message: MessageExt,
-  { address, group, topic }: SearchPlace,
+  { address, group, topic }: SearchLocation,
   endMs: number,
 ): Promise<{ messages: MessageExt[]; remark: string | undefined }> {
   const fields = {

@@ -27,10 +27,10 @@ interface RestoreTarget {
   readonly delay?: readonly [name: string, value: string]
 }
 
-/** The indexes of the messages of each open transaction in a queue, by producer id. */
+/** For each Kafka producer id, the list positions of the messages in its open transaction in one queue. */
 type OpenIndexes = Map<number, number[]>
 
-/** Results for one topic. */
+/** The counts of restored and skipped messages for one topic. */
 export interface RestoreCounts {
   readonly topic: string
   messages: number
@@ -44,7 +44,7 @@ export interface RestoreCounts {
   isMissing: boolean
 }
 
-/** Finds the log offsets of set-aside delayed messages that were already delivered: their copies refer to them. */
+/** Returns the log offsets of the delayed messages that were already delivered, as recorded in the delivered copies. */
 export function deliveredDelayOffsets(messages: Iterable<SetAsideMessage>): ReadonlySet<number> {
   const delivered = new Set<number>()
   for (const { message } of messages)
@@ -57,7 +57,7 @@ export function* committedOnly(
   { warn }: Pick<VerbContext, 'warn'>,
   read: () => Iterable<SetAsideMessage>,
 ): Generator<SetAsideMessage> {
-  const { committedCount, uncommitted, unendedCount } = transactionsIn(read())
+  const { committedCount, uncommitted, unendedCount } = findUncommitted(read())
   if (committedCount > 0)
     warn(
       `Kafka transactions have written ${committedCount} of these messages. They are restored as plain messages, and a transaction that began before the cut only in part`,
@@ -68,8 +68,8 @@ export function* committedOnly(
   for (const each of read()) if (!uncommitted.has(index++)) yield each
 }
 
-/** Finds the uncommitted Kafka records, by index, because two log truncations can set aside the same offsets. */
-function transactionsIn(messages: Iterable<SetAsideMessage>): {
+/** Finds the uncommitted Kafka records among messages saved from a truncated log, by list position. */
+function findUncommitted(messages: Iterable<SetAsideMessage>): {
   committedCount: number
   unendedCount: number
   uncommitted: ReadonlySet<number>
@@ -87,14 +87,14 @@ function transactionsIn(messages: Iterable<SetAsideMessage>): {
     markedCount++
     if (isCommitted && !mark.isMarker) continue
     uncommitted.add(index)
-    const ended = endedBy(mark, index, open)
+    const ended = messagesEndedBy(mark, index, open)
     unendedCount += Number(!mark.isMarker) - ended.length
     if (mark.kind === 'commit') for (const each of ended) uncommitted.delete(each)
   }
   return { committedCount: markedCount - uncommitted.size, unendedCount, uncommitted }
 }
 
-/** Returns the transactions open before a message. A gap in the queue may hide an abort, so earlier ones never end. */
+/** Returns the transactions open before a message. Forgets them after an offset gap, which may hide an abort. */
 function openTransactionsBefore(
   { queueId, queueOffset, topic }: MessageExt,
   queues: Map<string, { next: number; open: OpenIndexes }>,
@@ -106,8 +106,8 @@ function openTransactionsBefore(
   return open
 }
 
-/** Updates the open transactions with a marked message. Returns the indexes of the messages that it commits or aborts. */
-function endedBy(mark: ProducerMark, index: number, open: OpenIndexes): readonly number[] {
+/** Tracks open Kafka transactions. For a commit or abort marker, returns the positions of the messages that it ends. */
+function messagesEndedBy(mark: ProducerMark, index: number, open: OpenIndexes): readonly number[] {
   const indexes = open.get(mark.producerId) ?? []
   if (mark.isMarker) {
     open.delete(mark.producerId)
@@ -138,17 +138,17 @@ export async function restore(
   const byTopic = new Map<string, RestoreCounts>()
   const pace = new StepRateLimiter(context, how.rate)
   let hasFailed = false
-  for (const { message, restored } of messages) {
+  for (const { message, markRestored } of messages) {
     if (context.signal.aborted) break
     const target = targetOf(message, how.delivered)
     if (!target || (how.topic !== undefined && how.topic !== target.topic)) continue
     const counts = countsOf(byTopic, target.topic, message)
     if (how.isPreview) continue
-    // Do not save progress with a topic filter or after a failure, because earlier messages are still missing.
+    // Do not save the restore's progress with a topic filter or after a failure, as earlier messages were left out.
     const isNoted = how.topic === undefined && !hasFailed
     try {
       counts[await restoreOne(context, message, { target, pace, isNoted })]++
-      if (isNoted) restored()
+      if (isNoted) markRestored()
     } catch (error) {
       hasFailed = true
       counts.failed++
@@ -187,7 +187,7 @@ async function restoreOne(
     if (await isAlreadyStored(context, message, { address, topic })) return 'skipped'
   await pace.step()
   if (owner) {
-    // Send to the group's plain retry topic: a pop retry topic's whole name would be taken for a group name.
+    // Send to the group's plain retry topic: a broker would misread a pop retry topic's name as another group's.
     const popTime = message.properties.get(PropertyName.FIRST_POP_TIME) ?? String(message.storeTimestamp)
     await resend(context.cluster, message, {
       ...{ address, topic: retryTopicOf(owner.group), queueId: -1, drop: [PropertyName.RETRY_TOPIC] },
@@ -241,7 +241,7 @@ function targetOf(
     const realTopic = properties.get(PropertyName.REAL_TOPIC)
     if (realTopic === undefined || delivered.has(commitLogOffset)) return undefined
     const outMs = properties.get(PropertyName.TIMER_OUT_MS)
-    // TIMER_OUT_MS is one second before the second in which the message is due.
+    // The due time is TIMER_DELIVER_MS, or else TIMER_OUT_MS plus one second.
     const dueMs = properties.get(PropertyName.TIMER_DELIVER_MS) ?? String(Number(outMs) + 1000)
     return {
       topic: realTopic,
@@ -280,19 +280,17 @@ async function send(
   await resend(cluster, message, { address, topic, queueId, drop: [], set })
 }
 
-/**
- * Whether the topic already has the message, resent by its producer or an earlier run. Earlier retries do not count.
- */
+/** Whether the topic already has the message, resent by its producer or an earlier restore. */
 async function isAlreadyStored(
   { cluster }: VerbContext,
   message: MessageExt,
   place: { address: string; topic: string },
 ): Promise<boolean> {
-  // An offset id proves nothing: after a log truncation, another message gets the same one.
+  // Search only by unique id: after a log truncation, another message can have the same offset id.
   if (!message.properties.has(PropertyName.UNIQ_KEY)) return false
   const found = await findWithSameId(cluster, message, place)
-  // The original record may still be in the log, although no queue refers to it. Another master can have stored the
-  // same message at the same offset.
+  // Ignore the original record, which may still be in the log. Compare store times too, because another master can have
+  // stored a real copy at the same offset.
   const there = found.filter(
     ({ commitLogOffset, storeTimestamp }) =>
       commitLogOffset !== message.commitLogOffset || storeTimestamp !== message.storeTimestamp,

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { questionOf } from './capacity-options.ts'
+import { capacityQueryOf } from './capacity-options.ts'
 
-type Input = Parameters<typeof questionOf>[0]
+type Input = Parameters<typeof capacityQueryOf>[0]
 
 function producersFor(changes: Partial<Input>): number {
-  return questionOf({ rate: 1, seconds: 1, warmSeconds: 0, size: 4 * 1024 * 1024, ...changes } as Input)
+  return capacityQueryOf({ rate: 1, seconds: 1, warmSeconds: 0, size: 4 * 1024 * 1024, ...changes } as Input)
     .producers
 }
 

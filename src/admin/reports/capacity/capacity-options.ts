@@ -2,19 +2,19 @@ import { MqError } from '../../../base/errors.ts'
 import { durationMsOf } from '../../../base/written/amounts.ts'
 import { type InputOf, type Option, optionalInteger, optionalOneOf, text } from '../../option.ts'
 import type { CapacityQuery } from './capacity.ts'
-import { DAY_S } from './sizing.ts'
+import { SECONDS_PER_DAY } from './sizing.ts'
 
 /** The default retention in days, the same as the default of `fileReservedTime`. */
 const DEFAULT_RETENTION_DAYS = 3
 const DAYS_MAX = 36_500
-const PRODUCERS = 64
-const LOAD_PERCENT = 60
-/** The limit for body bytes in flight. A Raft group refuses sends while 24 MiB of its log are not committed. */
+const DEFAULT_PRODUCERS = 64
+const DEFAULT_LOAD_PERCENT = 60
+/** Maximum body bytes in flight in a benchmark, as a Raft group refuses sends while 24 MiB are uncommitted. */
 const RAFT_BYTES_MAX = 20 * 1024 * 1024
 
-/** The `ternmq bench` options that require `--capacity`. They have no defaults, so that stray use is detected. */
+/** The `ternmq bench` options that require `--capacity`. They have no defaults, so that use without it is detected. */
 export const capacityOptions = {
-  days: days(
+  days: daysOption(
     `capacity: days for which messages are kept, or a time such as 12h (default ${DEFAULT_RETENTION_DAYS})`,
   ),
   replicas: optionalInteger(
@@ -31,7 +31,7 @@ export const capacityOptions = {
   ),
   producers: optionalInteger(
     { min: 1, max: 256 },
-    `capacity: producers of the trial, each with a connection and one send in flight (default ${PRODUCERS})`,
+    `capacity: producers of the trial, each with a connection and one send in flight (default ${DEFAULT_PRODUCERS})`,
   ),
   flushDiskType: optionalOneOf(
     ['ASYNC_FLUSH', 'SYNC_FLUSH'],
@@ -39,7 +39,7 @@ export const capacityOptions = {
   ),
   loadPercent: optionalInteger(
     { min: 1, max: 100, unit: '%' },
-    `capacity: share of CPU, disk speed and network that the peak may use (default ${LOAD_PERCENT})`,
+    `capacity: share of CPU, disk speed and network that the peak may use (default ${DEFAULT_LOAD_PERCENT})`,
   ),
   dir: text('folder', 'capacity: a folder on the disk to measure (default: the current one)'),
   cores: optionalInteger(
@@ -60,7 +60,7 @@ type Input = InputOf<typeof capacityOptions> &
   Pick<CapacityQuery, 'rate' | 'size' | 'seconds' | 'warmSeconds'>
 
 /** @throws MqError invalidParameter */
-export function questionOf(input: Input): CapacityQuery {
+export function capacityQueryOf(input: Input): CapacityQuery {
   const { cores, diskSize, networkMbit, rate, seconds, size, warmSeconds, peakRate = rate } = input
   if (peakRate < rate)
     throw new MqError(
@@ -74,9 +74,9 @@ export function questionOf(input: Input): CapacityQuery {
     days: input.days ?? DEFAULT_RETENTION_DAYS,
     replicas: input.replicas ?? 1,
     groups: input.groups ?? 1,
-    producers: producersOf(input),
+    producers: producerCountOf(input),
     flushDiskType: input.flushDiskType ?? 'ASYNC_FLUSH',
-    loadShare: (input.loadPercent ?? LOAD_PERCENT) / 100,
+    loadShare: (input.loadPercent ?? DEFAULT_LOAD_PERCENT) / 100,
     dir: input.dir ?? '.',
     seconds,
     warmSeconds,
@@ -87,19 +87,19 @@ export function questionOf(input: Input): CapacityQuery {
 }
 
 /** @throws MqError invalidParameter */
-function producersOf({ producers, replicas = 1, size }: Input): number {
+function producerCountOf({ producers, replicas = 1, size }: Input): number {
   const max = replicas > 2 ? Math.floor(RAFT_BYTES_MAX / size) : Number.POSITIVE_INFINITY
   if (producers !== undefined && producers > max)
     throw new MqError(
       'invalidParameter',
       `--producers must be at most ${max} with this --size: a Raft group refuses more sends at a time.`,
     )
-  return producers ?? Math.min(PRODUCERS, max)
+  return producers ?? Math.min(DEFAULT_PRODUCERS, max)
 }
 
-function days(about: string): Option<number | undefined> {
+function daysOption(about: string): Option<number | undefined> {
   const parse = (name: string, value: string): number => {
-    const count = (durationMsOf(value) ?? durationMsOf(`${value}d`) ?? 0) / DAY_S / 1000
+    const count = (durationMsOf(value) ?? durationMsOf(`${value}d`) ?? 0) / SECONDS_PER_DAY / 1000
     if (count > 0 && count <= DAYS_MAX) return count
     throw new MqError(
       'invalidParameter',

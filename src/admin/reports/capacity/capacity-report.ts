@@ -1,20 +1,20 @@
 import { tableText } from '../../output/table-text.ts'
 import { done, JsonOnly, type Output, type Row, table } from '../../verb.ts'
-import type { Capacity, CapacityQuery } from './capacity.ts'
-import { DAY_S, DISK_SHARE, type Resource } from './sizing.ts'
+import type { CapacityQuery, CapacityResult } from './capacity.ts'
+import { DISK_SHARE, type Resource, SECONDS_PER_DAY } from './sizing.ts'
 import type { SendFigures } from './trial-load.ts'
 
 /** If other programs use more than this share of the CPU, they distort the result. */
 const BUSY_SHARE_MAX = 0.25
 
-const RESOURCES: Readonly<Record<Resource, string>> = {
+const RESOURCE_LABELS: Readonly<Record<Resource, string>> = {
   cpu: 'CPU',
   diskSpace: 'disk space',
   diskSpeed: 'disk speed',
   network: 'network',
 }
 
-const NETWORK_SOURCES: Readonly<Record<Capacity['networkFrom'], string>> = {
+const NETWORK_SOURCE_LABELS: Readonly<Record<CapacityResult['networkFrom'], string>> = {
   option: 'from --network-mbit',
   link: 'as the interface states',
   assumed: 'assumed: set --network-mbit',
@@ -22,14 +22,14 @@ const NETWORK_SOURCES: Readonly<Record<Capacity['networkFrom'], string>> = {
 }
 
 /** Builds the capacity report: measurements, calculation and recommendation. JSON has the unrounded figures. */
-export function capacityReport(capacity: Capacity): Output {
-  const parts = [machineLines, tableLines, loadLines, calculationLines, answerLines]
+export function capacityReport(capacity: CapacityResult): Output {
+  const parts = [machineLines, tableLines, loadLines, calculationLines, recommendationLines]
   const lines = parts.flatMap((part, index) => [...(index > 0 ? [''] : []), ...part(capacity)])
   const fields = Object.entries(capacity).map(([name, value]) => [name, new JsonOnly(value)])
   return done(lines, Object.fromEntries(fields))
 }
 
-function machineLines({ disk, facts, loopbackBytesPerS }: Capacity): string[] {
+function machineLines({ disk, facts, loopbackBytesPerS }: CapacityResult): string[] {
   const { cores, dir, diskBytes, isDiskInMemory, link, memoryBytes } = facts
   const stated = link ? `${link.name} has ${numberText(link.mbit)} Mbit/s` : 'no interface states its speed'
   return [
@@ -43,11 +43,11 @@ function machineLines({ disk, facts, loopbackBytesPerS }: Capacity): string[] {
   ]
 }
 
-function tableLines({ question, table: rows }: Capacity): string[] {
+function tableLines({ question, table: rows }: CapacityResult): string[] {
   return [`Sends to a single broker with ${question.flushDiskType}`, ...sendLines(rows)]
 }
 
-function loadLines({ cost, load, question }: Capacity): string[] {
+function loadLines({ cost, load, question }: CapacityResult): string[] {
   const shape = deploymentText(question, 1).replace(/^1 /, 'a ')
   return [
     `Your messages, sent to ${shape} on this machine`,
@@ -70,7 +70,7 @@ function sendLines(all: readonly SendFigures[]): string[] {
   )
 }
 
-function calculationLines({ cost, networkFrom, question, sizing, supply }: Capacity): string[] {
+function calculationLines({ cost, networkFrom, question, sizing, supply }: CapacityResult): string[] {
   const { days, groups, loadShare, peakRate, rate, size } = question
   const { copiesOut, limits, storedBytes } = sizing
   const [peak, share] = [`${withThousandsCommas(peakRate)}/s`, `${Math.round(loadShare * 100)} %`]
@@ -78,7 +78,7 @@ function calculationLines({ cost, networkFrom, question, sizing, supply }: Capac
   const steps = (resource: Resource, text: (value: number) => string, from: readonly string[]): string[] => {
     const { machines, needed, perMachine } = limits[resource]
     return [
-      `  ${RESOURCES[resource].padEnd(10)}  needed       ${from[0]} = ${text(needed)}`,
+      `  ${RESOURCE_LABELS[resource].padEnd(10)}  needed       ${from[0]} = ${text(needed)}`,
       `              per machine  ${from[1]} = ${text(perMachine)}`,
       `              machines     ${(Math.ceil(machines * 100) / 100).toFixed(2)}`,
     ]
@@ -91,7 +91,7 @@ function calculationLines({ cost, networkFrom, question, sizing, supply }: Capac
       `${countText(supply.cores, 'core')} x ${share}`,
     ]),
     ...steps('diskSpace', bytesText, [
-      `${withThousandsCommas(rate)}/s x ${withThousandsCommas(Math.round(DAY_S * days))} s x ${withThousandsCommas(storedBytes)} B`,
+      `${withThousandsCommas(rate)}/s x ${withThousandsCommas(Math.round(SECONDS_PER_DAY * days))} s x ${withThousandsCommas(storedBytes)} B`,
       `${bytesText(supply.diskBytes)} x ${DISK_SHARE * 100} %`,
     ]),
     ...steps('diskSpeed', perSecond, [
@@ -100,20 +100,20 @@ function calculationLines({ cost, networkFrom, question, sizing, supply }: Capac
     ]),
     ...steps('network', mbitText, [
       `${peak} x ${withThousandsCommas(cost.recordBytes)} B x ${copiesOut}`,
-      `${mbitText(supply.networkBytesPerS)} (${NETWORK_SOURCES[networkFrom]}) x ${share}`,
+      `${mbitText(supply.networkBytesPerS)} (${NETWORK_SOURCE_LABELS[networkFrom]}) x ${share}`,
     ]),
     `  The highest number, rounded up, times the replicas: ${withThousandsCommas(sizing.sets)} x ${question.replicas} = ${countText(sizing.machines, 'machine')}`,
   ]
 }
 
-function answerLines(capacity: Capacity): string[] {
+function recommendationLines(capacity: CapacityResult): string[] {
   const { question, sizing } = capacity
   const { brokers, limits, machines, sets, shards, tightest } = sizing
   const shape = question.replicas === 1 ? '' : `: ${deploymentText(question, sets * shards)}`
   const start = shards === 1 ? '' : ` Start each machine with --shards ${shards}.`
   return [
     `You need ${countText(brokers, 'broker')} on ${countText(machines, 'machine')}${shape}.${start}`,
-    `The first limit is the ${RESOURCES[tightest]}. Each machine stores ${bytesText(limits.diskSpace.needed / sets)}.`,
+    `The first limit is the ${RESOURCE_LABELS[tightest]}. Each machine stores ${bytesText(limits.diskSpace.needed / sets)}.`,
     ...largerDiskHint(capacity),
     ...producersHint(capacity),
     ...accuracyWarnings(capacity),
@@ -121,7 +121,7 @@ function answerLines(capacity: Capacity): string[] {
 }
 
 /** Suggests larger disks if they would reduce the number of machines, since disks are cheaper. */
-function largerDiskHint({ question, sizing: { limits, sets } }: Capacity): string[] {
+function largerDiskHint({ question, sizing: { limits, sets } }: CapacityResult): string[] {
   const fewer = Math.ceil(Math.max(limits.cpu.machines, limits.diskSpeed.machines, limits.network.machines))
   if (fewer >= sets) return []
   const gib = Math.ceil(limits.diskSpace.needed / fewer / DISK_SHARE / 1024 ** 3)
@@ -130,8 +130,8 @@ function largerDiskHint({ question, sizing: { limits, sets } }: Capacity): strin
   ]
 }
 
-/** Warns if the sizing, which is based on CPU time, expects more throughput of a broker than the trial reached. */
-function producersHint({ load, question, sizing: { sets, shards } }: Capacity): string[] {
+/** Warns if the calculated cluster size assumes more throughput per broker than the benchmark has reached. */
+function producersHint({ load, question, sizing: { sets, shards } }: CapacityResult): string[] {
   const perBroker = question.peakRate / sets / shards
   if (load.messagesPerS >= perBroker) return []
   return [
@@ -141,7 +141,7 @@ function producersHint({ load, question, sizing: { sets, shards } }: Capacity): 
   ]
 }
 
-function accuracyWarnings({ facts, question }: Capacity): string[] {
+function accuracyWarnings({ facts, question }: CapacityResult): string[] {
   const isShort = question.warmSeconds < 2 || question.seconds < 5
   return [
     ...(isShort

@@ -11,10 +11,10 @@ const MIB = 1024 ** 2
 const SIZES = [128, 1024, 16 * 1024, 256 * 1024]
 const PRODUCERS = [1, 8, 64]
 
-/** Limits for the bytes written: per table row, for the user's load with its warm-up, and for the disk test. */
+/** How many bytes the benchmark may write: per result row, for the user's workload, and for the disk test. */
 const ROW_BYTES = 128 * MIB
 const LOAD_BYTES = 512 * MIB
-const DISK_BYTES = 1024 * MIB
+const DISK_TEST_BYTES = 1024 * MIB
 
 /** The network speed assumed if neither the system nor the user states one. */
 const ASSUMED_MBIT = 1000
@@ -33,7 +33,7 @@ export interface CapacityQuery extends Workload, TrialShape {
   readonly networkMbit: number | undefined
 }
 
-export interface Capacity {
+export interface CapacityResult {
   readonly question: CapacityQuery
   readonly facts: MachineFacts
   readonly disk: DiskSpeed
@@ -44,7 +44,7 @@ export interface Capacity {
   readonly load: SendFigures
   readonly cost: MessageCost
   readonly supply: MachineResources
-  /** Where the speed of the network in `supply` comes from. */
+  /** The source of the network speed that the sizing uses. */
   readonly networkFrom: 'option' | 'link' | 'assumed' | 'loopback'
   readonly sizing: Sizing
 }
@@ -62,7 +62,7 @@ export class CapacityRun {
     this.#query = question
   }
 
-  async run(): Promise<Capacity> {
+  async run(): Promise<CapacityResult> {
     const question = this.#query
     const facts = await this.#machine.facts(question.dir)
     refuseFullDisk(facts, question)
@@ -74,15 +74,17 @@ export class CapacityRun {
     }
   }
 
-  async #measure(facts: MachineFacts): Promise<Capacity> {
+  async #measure(facts: MachineFacts): Promise<CapacityResult> {
     const question = this.#query
     const ms = question.seconds * 1000
     const disk = await this.#step(() =>
-      this.#machine.measureDisk(facts.dir, { ms: ms / 3, bytesMax: DISK_BYTES }),
+      this.#machine.measureDisk(facts.dir, { ms: ms / 3, bytesMax: DISK_TEST_BYTES }),
     )
     const loopbackBytesPerS = await this.#step(() => this.#machine.measureLoopback(ms / 10))
-    const table = await this.#withBrokers(1, (trial) => this.#table(trial, ms / 10))
-    const { load, readUs } = await this.#withBrokers(question.replicas, (trial) => this.#load(trial, ms))
+    const table = await this.#withBrokers(1, (trial) => this.#measureSizeTable(trial, ms / 10))
+    const { load, readUs } = await this.#withBrokers(question.replicas, (trial) =>
+      this.#measureWorkload(trial, ms),
+    )
     const cost = { sendUs: load.cpuUs, readUs, recordBytes: load.recordBytes }
     const network = networkOf(question, facts, loopbackBytesPerS)
     const supply = {
@@ -95,7 +97,7 @@ export class CapacityRun {
     return { question, ...measured, networkFrom: network.from, sizing: sizingOf(question, cost, supply) }
   }
 
-  async #table(trial: TrialLoad, ms: number): Promise<SendFigures[]> {
+  async #measureSizeTable(trial: TrialLoad, ms: number): Promise<SendFigures[]> {
     await this.#warmUp(trial, { size: 128, producers: 64 })
     const rows: SendFigures[] = []
     for (const size of SIZES) {
@@ -106,7 +108,7 @@ export class CapacityRun {
     return rows
   }
 
-  async #load(trial: TrialLoad, ms: number): Promise<{ load: SendFigures; readUs: number }> {
+  async #measureWorkload(trial: TrialLoad, ms: number): Promise<{ load: SendFigures; readUs: number }> {
     const { producers, size, warmSeconds } = this.#query
     await this.#warmUp(trial, { size, producers })
     const body = this.#machine.randomBytes(size)
@@ -139,7 +141,7 @@ export class CapacityRun {
   }
 
   async #step<Result>(measure: () => Promise<Result>): Promise<Result> {
-    // Six steps follow besides the table: disk, loopback, two warm-ups, sends and reads.
+    // The total is one step per result row, plus six: disk, loopback, two warm-ups, sends and reads.
     this.#context.progress(this.#steps++, SIZES.length * PRODUCERS.length + 6, 'measurements')
     const result = await measure()
     this.#context.signal.throwIfAborted()
@@ -152,7 +154,7 @@ function refuseFullDisk(
   { dir, freeBytes }: MachineFacts,
   { producers, replicas, size }: CapacityQuery,
 ): void {
-  // Each producer may have a message in flight when the limit is reached.
+  // Allow extra disk space, because each producer may have a message in flight when the byte limit is reached.
   const loadBytes = LOAD_BYTES + 2 * producers * size
   const written = Math.max(SIZES.length * PRODUCERS.length * ROW_BYTES, replicas * loadBytes)
   const neededGib = Math.ceil((written * 2) / 1024 / MIB)
@@ -167,7 +169,7 @@ function networkOf(
   { networkMbit }: CapacityQuery,
   { link }: MachineFacts,
   loopbackBytesPerS: number,
-): { bytesPerS: number; from: Capacity['networkFrom'] } {
+): { bytesPerS: number; from: CapacityResult['networkFrom'] } {
   const bytesPerS = ((networkMbit ?? link?.mbit ?? ASSUMED_MBIT) * 1e6) / 8
   if (networkMbit !== undefined) return { bytesPerS, from: 'option' }
   // Cap at the loopback speed, because virtual interfaces report speeds that the machine cannot reach.

@@ -3,7 +3,7 @@ import type { DiskSpeed } from './machine.ts'
 
 const BLOCK_BYTES = 1024 ** 2
 
-/** Blocks between two syncs. Without syncs, the result would be the speed of the page cache. */
+/** Blocks that the disk test writes between two syncs. Without syncs, it would measure the page cache. */
 const BLOCKS_PER_SYNC = 16
 
 /** Measures disk speed by writing a file: large blocks for two thirds of the time, then single pages. */
@@ -15,7 +15,7 @@ export async function measureDisk(
   const block = random.bytes(BLOCK_BYTES)
   const file = disk.openSync(path, 'create')
   let end = 0
-  /** @returns bytes per second */
+  /** Appends and syncs until the time or size limit is reached. Returns the bytes per second. */
   const append = async (part: Buffer, count: number, lastsMs: number, endMax: number): Promise<number> => {
     const [from, beganMs] = [end, clock.monoMs()]
     do end = await appendAndSync(file, { part, count, end })
@@ -31,7 +31,7 @@ export async function measureDisk(
   }
 }
 
-/** @returns the new end of the file */
+/** Appends blocks to the test file and syncs it. Returns the new file size. */
 async function appendAndSync(
   file: File,
   { count, end, part }: { readonly part: Buffer; readonly count: number; readonly end: number },

@@ -9,7 +9,7 @@ export interface DiskSpeed {
 }
 
 export interface TrialShape {
-  /** 1: a single broker. 2: a master that waits for its slave. More: a Raft group. */
+  /** The broker group's size. 1: a single broker. 2: a master with a synchronous slave. More: a Raft group. */
   readonly replicas: number
   readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
 }
@@ -22,7 +22,7 @@ export interface Usage {
 
 /** Temporary brokers for a capacity benchmark, on loopback and with their own stores. */
 export interface TrialBrokers {
-  /** Returns a client with its own connections. `stop` closes it. */
+  /** Returns a new client with its own connections. Stopping the brokers closes it. */
   connect(): Promise<Client>
   /** @throws MqError if a process has ended, or another member has become the leader */
   usage(): Promise<Usage>

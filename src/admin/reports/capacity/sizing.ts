@@ -4,16 +4,16 @@ const ENTRY_BYTES = 20 + 20
 /** The usable share of a disk: the default of `diskMaxUsedSpaceRatio`, above which the disk counts as a problem. */
 export const DISK_SHARE = 0.75
 
-export const DAY_S = 86_400
+export const SECONDS_PER_DAY = 86_400
 
 /** The workload that a planned cluster must handle. */
 export interface Workload {
-  /** Messages per second, as the average of a day. */
+  /** The workload's messages per second, averaged over a day. */
   readonly rate: number
   readonly peakRate: number
   readonly days: number
   readonly replicas: number
-  /** Consumer groups that each read all messages. */
+  /** The number of consumer groups, each of which reads all messages. */
   readonly groups: number
   /** Share of CPU, disk speed and network that the peak may use. */
   readonly loadShare: number
@@ -38,9 +38,9 @@ export type Resource = 'cpu' | 'diskSpace' | 'diskSpeed' | 'network'
 
 /** Demand and capacity for one resource, in cores, bytes, or bytes per second. */
 export interface ResourceLimit {
-  /** The amount that all masters or leaders need together. */
+  /** The amount of this resource that all masters or leaders need together. */
   readonly needed: number
-  /** The amount that one machine may supply. */
+  /** The amount of this resource that one machine may supply. */
   readonly perMachine: number
   /** `needed / perMachine`: the number of machines for one copy of the messages. */
   readonly machines: number
@@ -54,7 +54,7 @@ export interface Sizing {
   readonly storedBytes: number
   /** How many times a master or leader sends each message, to consumers and replicas. */
   readonly copiesOut: number
-  /** The number of replica sets, each with `replicas` machines and a part of the messages. */
+  /** The number of machine sets. The machines of one set replicate each other, and hold a part of the messages. */
   readonly sets: number
   /** The number of brokers on each machine. */
   readonly shards: number
@@ -69,25 +69,25 @@ export interface Sizing {
 export function sizingOf(demand: Workload, cost: MessageCost, supply: MachineResources): Sizing {
   const { days, groups, loadShare, peakRate, rate, replicas } = demand
   const storedBytes = cost.recordBytes + ENTRY_BYTES
-  // Links are full duplex and each message comes in once, so the busier direction carries at least one copy.
+  // Count at least one copy: even if nothing is sent out, each message comes in once over the full-duplex link.
   const copiesOut = Math.max(groups + replicas - 1, 1)
   const limits = {
-    cpu: limit((peakRate * (cost.sendUs + groups * cost.readUs)) / 1e6, supply.cores * loadShare),
-    diskSpace: limit(rate * DAY_S * days * storedBytes, supply.diskBytes * DISK_SHARE),
-    diskSpeed: limit(peakRate * storedBytes, supply.writeBytesPerS * loadShare),
-    network: limit(peakRate * cost.recordBytes * copiesOut, supply.networkBytesPerS * loadShare),
+    cpu: resourceLimit((peakRate * (cost.sendUs + groups * cost.readUs)) / 1e6, supply.cores * loadShare),
+    diskSpace: resourceLimit(rate * SECONDS_PER_DAY * days * storedBytes, supply.diskBytes * DISK_SHARE),
+    diskSpeed: resourceLimit(peakRate * storedBytes, supply.writeBytesPerS * loadShare),
+    network: resourceLimit(peakRate * cost.recordBytes * copiesOut, supply.networkBytesPerS * loadShare),
   }
   const tightest = (Object.keys(limits) as Resource[]).reduce((one, other) =>
     limits[other].machines > limits[one].machines ? other : one,
   )
   const sets = ceilWithTolerance(limits[tightest].machines)
-  // A broker process uses one core, so each needed core takes one shard.
+  // A broker process uses only one core, so run one broker (shard) for each core that is needed.
   const shards = ceilWithTolerance(limits.cpu.needed / sets / loadShare)
   const machines = sets * replicas
   return { limits, tightest, storedBytes, copiesOut, sets, shards, machines, brokers: machines * shards }
 }
 
-function limit(needed: number, perMachine: number): ResourceLimit {
+function resourceLimit(needed: number, perMachine: number): ResourceLimit {
   return { needed, perMachine, machines: needed / perMachine }
 }
 

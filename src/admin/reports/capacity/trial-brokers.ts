@@ -12,7 +12,7 @@ const LOOPBACK = '127.0.0.1'
 const READY_MS_MAX = 60_000
 const POLL_MS = 50
 
-/** Settings for all trial brokers. They tolerate a nearly full disk, as the command has checked the free space. */
+/** Settings for all benchmark brokers. They tolerate a nearly full disk, as the command has checked the free space. */
 const COMMON_SETTINGS: Settings = {
   listenPort: 0,
   grpcServerMode: 'disabled',
@@ -26,7 +26,7 @@ const COMMON_SETTINGS: Settings = {
 
 export type Settings = Readonly<Record<string, string | number | boolean>>
 
-/** The process of a NameServer or broker. */
+/** A NameServer or broker process that the benchmark has started. */
 export interface TrialServer {
   readonly started: Promise<unknown>
   /** Queries the server's state. `problem` is empty if clients can use the broker. */

@@ -39,7 +39,7 @@ export interface SendFigures {
   readonly residentBytes: number
 }
 
-/** Sends and reads as fast as trial brokers allow, and measures what that costs them. */
+/** Sends and reads as fast as the temporary benchmark brokers allow, and measures their resource use. */
 export class TrialLoad {
   readonly #brokers: TrialBrokers
   readonly #clock: Clock

@@ -24,13 +24,11 @@ export interface AdoptionStep {
 /** How `cluster upgrade` brings the groups of one cluster into one catalogue. */
 export interface AdoptionPlan {
   readonly keeper: string
-  /** Reads the existing catalogue. Undefined if a new one will be created. */
+  /** The reader for the existing catalogue. Undefined if a new catalogue will be created. */
   readonly reader: CatalogueReader | undefined
   /** All broker groups that respond, including those that stay outside the catalogue. */
   readonly groups: readonly string[]
-  /**
-   * The steps, with the keeper group first. Groups that have already joined are included to finish an interrupted run.
-   */
+  /** One step per broker group, the keeper first. Joined groups are included, to finish an interrupted upgrade. */
   readonly steps: readonly AdoptionStep[]
   readonly differences: readonly Difference[]
   readonly obstacles: readonly string[]
@@ -85,7 +83,7 @@ export async function planAdoption(
     obstacles: obstacles.flatMap((text) => text || []),
     notes: [
       ...joined.flatMap((leader) => failures.get(leader) ?? []),
-      ...(await absenceNotes(census, joined[0])),
+      ...(await absentGroupNotes(census, joined[0])),
       ...(newcomers.length > 0 ? partialTopicNotes(inventories) : []),
     ],
   }
@@ -107,8 +105,8 @@ export async function adoptGroup(
     signal.throwIfAborted()
     const undecided = differences.slice(at, at + KEYS_PER_COMMIT).map(({ groups, id }) => ({ groups, id }))
     const { isDone } = await leader.call(ADOPT_GROUP, { ...call, undecided }).catch((error) => {
-      // Ignore a refusal by a group that has already joined: without users, a group on another machine refuses this
-      // call.
+      // Ignore a denial by a group that has already joined. Without authentication, brokers accept this call only from
+      // localhost.
       if (isNew({ action, leader }) || !isForbidden(error)) throw error
       return { isDone: true }
     })
@@ -116,7 +114,7 @@ export async function adoptGroup(
   }
 }
 
-/** Chooses the broker group to keep the catalogue, preferring the largest Raft group. A lone group needs none. */
+/** Chooses the broker group to keep the catalogue, preferring the largest Raft group. None for a single group. */
 async function bestKeeper(
   cluster: Cluster,
   leaders: readonly CatalogueReader[],
@@ -166,7 +164,7 @@ async function inventoriesOf(
   return { inventories: found.flat(), failures }
 }
 
-async function absenceNotes(
+async function absentGroupNotes(
   { failures, foreign, leaders }: ClusterGroups,
   reader: CatalogueReader | undefined,
 ): Promise<string[]> {

@@ -10,7 +10,7 @@ export interface ClusterGroups {
   readonly leaders: ReadonlyMap<string, CatalogueReader>
   /** The broker groups whose master runs RocketMQ or an earlier TernMQ release. */
   readonly foreign: readonly string[]
-  /** For each remaining broker group, the reason why it could not be queried. */
+  /** The broker groups that could not be queried, each with the reason. */
   readonly failures: ReadonlyMap<string, string>
 }
 

@@ -10,9 +10,9 @@ import { parseDisputeKey } from '../../../protocol/catalogue/disputes.ts'
 import { TOPICS } from '../../../protocol/catalogue/topics.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 
-const MISSING = 'missing'
+const MISSING_DIGEST = 'missing'
 
-const FIELD_WORDS: Readonly<Record<string, string>> = { secret: 'password', text: 'content', group: 'owner' }
+const FIELD_LABELS: Readonly<Record<string, string>> = { secret: 'password', text: 'content', group: 'owner' }
 
 /** The digests of all entries that one broker group has, for comparing groups before they share a catalogue. */
 export interface Inventory extends Pick<VersionPage, 'placedKinds' | 'sealId'> {
@@ -37,16 +37,16 @@ export function differencesOf(inventories: readonly Inventory[]): Difference[] {
   const placed = new Set(inventories.flatMap(({ placedKinds }) => placedKinds))
   const ids = new Set(inventories.flatMap(({ digests }) => [...digests.keys()]))
   return [...ids].sort().flatMap((id) => {
-    const digestAt = ({ digests }: Inventory): string => digests.get(id) ?? MISSING
+    const digestAt = ({ digests }: Inventory): string => digests.get(id) ?? MISSING_DIGEST
     const byDigest = groupedBy(inventories, digestAt)
-    if (placed.has(parseDisputeKey(id)[0])) byDigest.delete(MISSING)
+    if (placed.has(parseDisputeKey(id)[0])) byDigest.delete(MISSING_DIGEST)
     const groups = inventories.filter((each) => hasValue(each, id)).map(({ group }) => group)
     if (byDigest.size < 2 || groups.length === 0) return []
     return { id, groups, finding: `${titleOf(id)} ${describeDifference(byDigest)}.` }
   })
 }
 
-/** Notes the topics that only some groups have. That is no conflict, but a group may have missed their deletion. */
+/** Returns notes on topics that only some broker groups have, which may mean that a group missed their deletion. */
 export function partialTopicNotes(inventories: readonly Inventory[]): string[] {
   const ids = new Set(inventories.flatMap(({ digests }) => [...digests.keys()]))
   const topics = [...ids].sort().flatMap((id) => {
@@ -62,7 +62,7 @@ export function partialTopicNotes(inventories: readonly Inventory[]): string[] {
 }
 
 export function hasValue({ digests }: Inventory, id: string): boolean {
-  return isValue(digests.get(id) ?? MISSING)
+  return isDigestOfValue(digests.get(id) ?? MISSING_DIGEST)
 }
 
 /** Formats the key of a conflicting entry for display, such as `user alice`. */
@@ -70,23 +70,23 @@ export function titleOf(id: string): string {
   return parseDisputeKey(id).join(' ').trimEnd()
 }
 
-function isValue(digest: string): boolean {
-  return digest !== MISSING && digest !== DELETED_DIGEST
+function isDigestOfValue(digest: string): boolean {
+  return digest !== MISSING_DIGEST && digest !== DELETED_DIGEST
 }
 
 function describeDifference(byDigest: ReadonlyMap<string, readonly Inventory[]>): string {
   const names = (digest: string): string => (byDigest.get(digest) ?? []).map(({ group }) => group).join(', ')
-  const values = [...byDigest.keys()].filter(isValue)
+  const values = [...byDigest.keys()].filter(isDigestOfValue)
   const places = values.map(names).join(' and ')
   const present =
     values.length > 1 ? `differs in ${unequalFields(values)} between ${places}` : `exists on ${places}`
   if (byDigest.has(DELETED_DIGEST)) return `${present}, but the catalogue has deleted it`
-  return byDigest.has(MISSING) ? `${present}, but is missing on ${names(MISSING)}` : present
+  return byDigest.has(MISSING_DIGEST) ? `${present}, but is missing on ${names(MISSING_DIGEST)}` : present
 }
 
 function unequalFields(digests: readonly string[]): string {
   const lists = digests.map((digest) => digest.split(' ').filter(Boolean))
   const unequal = lists.flat().filter((field) => !lists.every((list) => list.includes(field)))
   const names = new Set(unequal.map((field) => field.slice(0, field.indexOf('='))))
-  return [...names].map((name) => FIELD_WORDS[name] ?? name).join(', ')
+  return [...names].map((name) => FIELD_LABELS[name] ?? name).join(', ')
 }

@@ -23,7 +23,7 @@ export interface LevelPlan {
 interface BrokerLevelInfo extends BrokerAddress {
   /** The broker's runtime info. Empty if it does not respond. */
   readonly info: ReadonlyMap<string, string>
-  /** For a master or leader, its feature level after the command. Otherwise 0. */
+  /** The feature level that a master or leader will have after the upgrade. 0 for other brokers. */
   readonly level: number
   readonly tableLevel: number
 }
@@ -86,7 +86,7 @@ async function fetchLevelInfo(
   }
 }
 
-/** Plans the merge into one Kafka cluster. Only one group's clients can keep their cluster, node and producer ids. */
+/** Plans merging broker groups into one Kafka cluster. The cluster, node and producer ids of only one group survive. */
 function planKafkaMerge(
   leaders: readonly BrokerLevelInfo[],
 ): Omit<LevelPlan, 'raise'> & { first: string | undefined } {

@@ -6,7 +6,7 @@ import { type ClusterGroups, joinedLeaders, requireJoined } from './cluster-grou
 /** The plan for which catalogue copy a cluster continues with after its keeper group was lost or restored. */
 export interface CatalogueRecovery {
   readonly source: CatalogueReader
-  /** The leaders of all running groups, with the newest copy first. */
+  /** The leaders of all running broker groups. The one with the newest copy of the catalogue comes first. */
   readonly leaders: readonly CatalogueReader[]
   readonly obstacle: string | undefined
 }
@@ -18,7 +18,7 @@ export async function planRecovery(
 ): Promise<CatalogueRecovery> {
   const named = requireJoined(census, to)
   const leaders = joinedLeaders(census, to).sort(
-    (one, other) => wholeRevisionOf(other) - wholeRevisionOf(one),
+    (one, other) => completeRevisionOf(other) - completeRevisionOf(one),
   )
   const source = to === undefined ? (leaders[0] ?? named) : named
   const serving = leaders.filter(({ isKeeper }) => isKeeper).map(({ status }) => status.group)
@@ -30,7 +30,7 @@ export async function planRecovery(
     return planWith(
       `The keeper ${serving[0]} works, and all running groups follow it. To choose another one: ternmq cluster move-catalogue`,
     )
-  // Revisions of diverged histories cannot be compared, so the user must choose.
+  // If the catalogue copies have diverged, their revisions cannot be compared, so the user must choose one.
   if (serving.length > 0 && to === undefined)
     return planWith(
       `${serving.join(' and ')} can have changes that the others lack, and the reverse. Choose the copy with --to.`,
@@ -46,6 +46,6 @@ export async function planRecovery(
   )
 }
 
-function wholeRevisionOf({ status: { position } }: CatalogueReader): number {
+function completeRevisionOf({ status: { position } }: CatalogueReader): number {
   return position.revision === position.head ? position.revision : 0
 }

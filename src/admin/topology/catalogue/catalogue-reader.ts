@@ -33,7 +33,7 @@ export class CatalogueReader {
       mapConcurrently(brokers, async ({ address }) => {
         if (best?.isKeeper) return
         const status = await catalogueStatus(cluster, address).catch(skipUnavailable)
-        if (status?.isJoined && (!best || isBetter(status, best.status)))
+        if (status?.isJoined && (!best || hasBetterCopy(status, best.status)))
           best = new CatalogueReader(cluster, address, status)
         // Resolve as soon as the keeper answers, so that an unresponsive broker does not delay the command.
         if (best?.isKeeper) resolve(best)
@@ -56,7 +56,7 @@ export class CatalogueReader {
     return groups.flatMap(({ liveness, name }) => (liveness === 'down' || liveness === 'waiting' ? name : []))
   }
 
-  /** Reads all catalogue entries of one kind. Brokers refuse kinds that can contain secrets. */
+  /** Reads all catalogue entries of one kind. Brokers refuse this for kinds that can contain secrets. */
   async all<Value>(kind: EntryKind<Value>): Promise<Map<string, Value>> {
     const log = new EntryLog()
     for (let after = -1; after < 0 || (!log.isConsistent && after < log.position.revision); ) {
@@ -86,7 +86,7 @@ export async function catalogueStatus(
   }
 }
 
-/** Ignores busy, unreachable and denying brokers. With users enabled, an earlier release denies unknown requests. */
+/** A `catch` handler that ignores brokers that are busy, unreachable or deny the request, as older releases may. */
 function skipUnavailable(error: unknown): undefined {
   const isBusy = error instanceof ClientError && error.code === 'busy'
   if (isBusy || isForbidden(error) || isUnreachableError(error)) return undefined
@@ -97,7 +97,7 @@ function isKeeperLeader({ group, isCleared, isLeader, keeper }: CatalogueStatus)
   return isCleared && isLeader && group === keeper
 }
 
-function isBetter(one: CatalogueStatus, other: CatalogueStatus): boolean {
+function hasBetterCopy(one: CatalogueStatus, other: CatalogueStatus): boolean {
   const rankOf = (status: CatalogueStatus): number =>
     [isKeeperLeader(status), status.isCleared, status.isLeader].filter(Boolean).length
   return (rankOf(one) - rankOf(other) || one.applied - other.applied) > 0

@@ -11,7 +11,7 @@ type OverviewGroup = CatalogueOverview['groups'][number]
 export interface Topology {
   readonly overview: CatalogueOverview
   readonly machines: ReadonlyMap<string, Machine>
-  /** The cluster operations. Empty while the catalogue's keeper group is down. */
+  /** The cluster's multi-step operations, such as a drain. Empty while the catalogue's keeper group is down. */
   readonly operations: readonly OperationStatus[]
   /** The catalogue status of each queried member, by address. A string is the reason why it did not answer. */
   readonly answers: ReadonlyMap<string, CatalogueStatus | string>
@@ -115,7 +115,7 @@ function machineHealth(
   members: readonly MemberState[],
   reports: boolean | undefined,
 ): MachineState['health'] {
-  // A running member proves that its supervisor runs, even while that is still looking for the keeper's new leader.
+  // A running member proves that the machine is up, even if its supervisor has not reached the keeper's new leader.
   if (reports || members.some(({ applied }) => applied !== undefined))
     return members.some(isDownOrWaiting) ? 'degraded' : 'up'
   return reports === false || (members.length > 0 && members.every(isDown)) ? 'down' : 'unknown'

@@ -31,7 +31,7 @@ export class OperationCalls {
   async #findLeader(): Promise<string> {
     const reader = await CatalogueReader.find(this.#cluster)
     if (reader) return reader.address
-    // The search skips unresponsive or denying brokers. Ask one directly, because its error is the better explanation.
+    // No leader was found. Ask a master directly, so that the user sees its error, which the search has ignored.
     await catalogueStatus(this.#cluster, (await this.#cluster.firstMaster()).address)
     throw new ClientError(
       'refused',

@@ -11,7 +11,7 @@ export const OPERATION_OPTIONS: Readonly<Record<'dryRun' | 'wait', Option<boolea
   wait: flag('show the progress until the operation has ended'),
 }
 
-/** Runs a command that starts a cluster operation. Its other options are passed to `OperationType.propose` as JSON. */
+/** Runs a command that starts a cluster operation, such as a drain. The command's own options are sent as JSON. */
 export async function startOperation<Input extends InputOf<typeof OPERATION_OPTIONS>>(
   context: VerbContext,
   type: string,

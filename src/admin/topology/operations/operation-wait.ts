@@ -14,7 +14,7 @@ const POLL_MS = 300
 /** How long to tolerate an outage: the keeper group can change its leader or restart during an operation. */
 const OUTAGE_MS_MAX = 60_000
 
-/** An operation that waits for the same thing this long may need the operator. */
+/** If an operation makes no progress for this long, it may need the operator's attention. */
 const STALLED_MS = 10_000
 
 /** Shows the progress of an operation until it ends or the user interrupts. Any other state than `wanted` is a failure. */

@@ -1,7 +1,7 @@
 import { highestOf, pushAll } from '../../../base/lists.ts'
 import { RELEASE } from '../../../base/release.ts'
 import { ClientError } from '../../../client/client-error.ts'
-import { isInRoster, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
+import { isInRaftConfig, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
 import { decodeRetentionChanges, type RetentionChange } from '../../../protocol/body/topic-retention.ts'
 import { type UpgradeRequest, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -24,7 +24,7 @@ export interface UpgradePlan extends UpgradeRequest {
   readonly address: string
   readonly obstacles: readonly string[]
   readonly adoptions: readonly RetentionChange[]
-  /** A sentence for each queue whose rules change. */
+  /** One sentence for each AMQP or JMS queue whose behaviour the upgrade changes. */
   readonly queueChanges?: readonly string[]
   /** Set if the upgrade stops the broker from deleting messages to free disk space. */
   readonly fullDisk?: { readonly hasDeletedEarly: boolean } | undefined
@@ -32,7 +32,7 @@ export interface UpgradePlan extends UpgradeRequest {
 
 interface UpgradeOptions {
   readonly ignoresAbsent: boolean
-  /** The broker groups that will have a catalogue after the command. Those with a RocketMQ broker keep their level. */
+  /** The broker groups that will be in a catalogue after the upgrade. */
   readonly withCatalogue: ReadonlySet<string>
 }
 
@@ -99,14 +99,14 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
     isDryRun: false,
     adoptsRetention: plan.adoptions.length > 0,
   })
-  // There is nothing to wait for: replicas get a table-only level just before the first data that needs it.
+  // Do not wait if only the metadata tables are upgraded: replicas get that level with the first data that needs it.
   if (isForTables) return
   const isSaved = async (): Promise<boolean> => {
     const status = await statusAt(cluster, address)
     if (!status) return false
     const slaves = status.slaves.filter(({ problem }) => problem === '')
     const replicas =
-      status.raft?.members.filter(isInRoster) ??
+      status.raft?.members.filter(isInRaftConfig) ??
       (await Promise.all(slaves.map(async (slave) => (await statusAt(cluster, slave.address))?.self)))
     return replicas.every((replica) => (replica?.features?.levelMin ?? 0) >= level)
   }
@@ -143,9 +143,7 @@ function planOf(
   return { ...plan, isForTables, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
 }
 
-/**
- * Completes a master's status from the registered brokers: 0.2.0 reports no releases, and no master knows all slaves.
- */
+/** Adds the registered brokers to a master's status, which can lack some slaves and (in 0.2.0) their releases. */
 function completeStatus(master: ReplicationStatus, group: readonly BrokerWithReport[]): ReplicationStatus {
   return {
     ...master,

@@ -8,8 +8,8 @@ export async function leaderChangesAt(cluster: Cluster, address: string): Promis
 }
 
 /**
- * Merges the leader changes seen by a group's brokers, the oldest first. Each Raft member records a term, and records
- * it again after a restart.
+ * Merges the leader changes seen by a group's brokers, the oldest first. Removes duplicates, as every Raft member
+ * records each term, and again after a restart.
  */
 export function mergedChanges(seen: readonly LeaderChange[]): LeaderChange[] {
   const merged: LeaderChange[] = []

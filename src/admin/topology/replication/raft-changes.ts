@@ -1,4 +1,4 @@
-import { isInRoster, type RaftStatus } from '../../../protocol/body/replication-status.ts'
+import { isInRaftConfig, type RaftStatus } from '../../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { awaitChange } from '../../cluster/awaited-change.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
@@ -27,7 +27,7 @@ export async function removeMember(context: VerbContext, address: string, name: 
   await context.cluster.broker(address, RequestCode.TERN_REMOVE_MEMBER, { name })
   const groupWithout = async (): Promise<RaftStatus | undefined> => {
     const group = (await statusAt(context.cluster, address))?.raft
-    return group?.members.some((member) => member.name === name && isInRoster(member)) ? undefined : group
+    return group?.members.some((member) => member.name === name && isInRaftConfig(member)) ? undefined : group
   }
   return awaitChange(context, groupWithout, `${name} has not been removed`)
 }

@@ -1,11 +1,11 @@
 import { highestOf } from '../../../base/lists.ts'
-import { hasSlowDisk, isInRoster, type MemberStatus } from '../../../protocol/body/replication-status.ts'
+import { hasSlowDisk, isInRaftConfig, type MemberStatus } from '../../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, noLeaderReason } from '../../cluster/raft-leader.ts'
 import { countText } from '../../output/rows.ts'
 import type { RaftGroup } from './raft-groups.ts'
 
-/** The threshold for leader changes in ten minutes: more than a start and a rolling upgrade of three members cause. */
+/** Leader changes in ten minutes that are still normal, as after a start and a rolling upgrade of three members. */
 const ELECTIONS_MAX = 4
 
 /** A diagnostic finding about a Raft group. `todo` is the remedy; without it, all is well. */
@@ -44,9 +44,7 @@ function diskFinding({ brokerName }: RaftGroup, { name, syncMs = 0 }: MemberStat
   }
 }
 
-/**
- * Reports Raft groups that share a name. Describes each before any advice, as each can have messages the other lacks.
- */
+/** Reports a split brain: Raft groups that share a broker name, each of which may have messages the others lack. */
 export function splitGroupFindings(group: RaftGroup): RaftFinding[] {
   const { brokerName, rivals = [] } = group
   const recover = `ternmq broker recover ${brokerName} --from ADDRESS`
@@ -59,7 +57,7 @@ export function splitGroupFindings(group: RaftGroup): RaftFinding[] {
   }))
 }
 
-/** The members that run with a store of this group. */
+/** Returns the running members whose store belongs to this Raft group. */
 export function runningMembers({ members }: RaftGroup): MemberStatus[] {
   return members.filter(({ otherGroup, processId }) => processId > 0 && otherGroup === undefined)
 }
@@ -96,7 +94,7 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
     const todo = `start it, or open ${raftAddress} for the other members${ifLost}`
     return { what, finding: `${at} is down${reason}`, todo }
   }
-  if (!isInRoster(member)) {
+  if (!isInRaftConfig(member)) {
     const todo = advice ?? 'wait if it was started lately. Otherwise check its log and its dLegerPeers'
     return { what, finding: `${at} runs, but is not part of the group${reason}`, todo }
   }

@@ -17,7 +17,7 @@ export interface RaftGroup extends RaftStatus {
 export function raftGroupOf(brokers: readonly BrokerWithReport[]): RaftGroup | undefined {
   const members = brokers.filter(({ status }) => status?.raft)
   const known = members.flatMap(({ status }) => status?.raft?.members ?? [])
-  // A 0.2.0 member does not report its Raft group id, but a member of another group may report it.
+  // A 0.2.0 member does not report its Raft group id, so look for that id in the reports of the other members.
   const idOf = ({ address, status }: BrokerWithReport): string =>
     status?.raft?.lineage?.id ??
     known.find((each) => each.address === address && each.otherGroup)?.otherGroup ??

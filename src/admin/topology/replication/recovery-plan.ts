@@ -15,9 +15,9 @@ export interface RecoveryPlan {
   /** The running members, the one with the best store first. */
   readonly survivors: readonly Survivor[]
   readonly chosen: Survivor
-  /** Whether the chosen Raft group has its majority and only takes over the name. Otherwise a new group is started. */
+  /** Whether the chosen Raft group still has a majority and continues. Otherwise the recovery starts a new group. */
   readonly keepsGroup: boolean
-  /** Members of the chosen group whose stores could not be compared. */
+  /** The members of the chosen Raft group whose stores could not be compared with those of the running members. */
   readonly lost: readonly string[]
   /** Running members whose messages are discarded: those of other Raft groups, and those with a newer log. */
   readonly passedOver: readonly Survivor[]
@@ -36,7 +36,7 @@ export function planRecovery(found: readonly Survivor[], from: string | undefine
     )
   const survivors = found.toSorted(byNewestLog)
   const filled = survivors.filter(({ self, store }) => self.logEnd > 0 || store.lastIndex > 0)
-  const chosen = from === undefined ? bestOf(filled) : findSurvivor(survivors, from)
+  const chosen = from === undefined ? bestSurvivorOf(filled) : findSurvivor(survivors, from)
   const isOfGroup = ({ store }: Survivor): boolean => store.groupId === chosen.store.groupId
   const keepsGroup = hasMajority(chosen) && chosen.raft.isFenced === true && !chosen.raft.lineage?.replacedBy
   if (from === undefined && hasMajority(chosen) && !chosen.raft.isFenced)
@@ -64,7 +64,7 @@ function byNewestLog(one: Survivor, other: Survivor): number {
   )
 }
 
-function bestOf(filled: readonly Survivor[]): Survivor {
+function bestSurvivorOf(filled: readonly Survivor[]): Survivor {
   const current = filled.filter(({ raft }) => !raft.lineage?.replacedBy)
   const [best] = current
   if (filled.length === 0)

@@ -14,7 +14,7 @@ import {
 } from './replication-report.ts'
 import { slaveEntries } from './slave-entries.ts'
 
-/** A broker of a group, from its own report and that of its master. */
+/** The state of one broker in a master-slave group, combined from its own report and its master's. */
 export interface GroupMember extends Pick<ReplicaStatus, 'release' | 'features'> {
   /** `SLAVE`, `ASYNC_MASTER` or `SYNC_MASTER`. Undefined for a master that does not respond. */
   readonly role: string | undefined
@@ -42,7 +42,7 @@ export interface ReplicationGroup {
   readonly members: readonly GroupMember[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
-  /** The group's stored replica count, including the master or leader. Undefined before 0.12.0. */
+  /** The configured number of replicas, including the master or leader. Undefined for releases before 0.12.0. */
   readonly replicaCount?: number | undefined
   /** The Raft state. Undefined for a master-slave group. */
   readonly raft?: RaftGroup
@@ -88,7 +88,7 @@ async function withLeader(
   return [...registered, await reportOf(cluster, clock, { ...follower, brokerId: 0, address })]
 }
 
-/** Adds the members of other Raft groups that these members are connected to. */
+/** Adds the members of rival Raft groups (split brain) to which these members are connected. */
 async function withOtherGroupMembers(
   cluster: Cluster,
   clock: Clock,
@@ -134,7 +134,7 @@ export function missingCopiesText({ copiesNeeded, members }: ReplicationGroup): 
 }
 
 /**
- * Whether a broker is a master that its group refused. It reports as a slave and rejects clients, but copies nothing.
+ * Whether a broker is configured as master but was refused that role. It reports as a slave, but replicates nothing.
  */
 export function isRefusedMaster({ brokerId, role }: GroupMember): boolean {
   return role === 'SLAVE' && brokerId === MASTER_ID
@@ -200,12 +200,12 @@ function slaveOf(
     features: status?.self.features,
     masterHaAddress: status?.masterHaAddress ?? '',
   }
-  // Trust the slave here: a RocketMQ master does not notice divergence, and lists the slave at each attempt.
+  // Use the slave's report: a RocketMQ master does not notice a diverged log, and keeps listing the slave.
   const isDiverged = status?.self.isDiverged === true
   if (copied?.problem !== '' || isDiverged)
     return { ...common, ...disconnectedSlaveState(broker, master, copied) }
   const { bytesPerSecond, isInSync, lagBytes, lagMs, logEnd } = copied
-  // Only the slave knows of gaps before the end of its log.
+  // Use the slave's own problem text if it has caught up, because only the slave knows of gaps inside its log.
   const problem = failure || (status?.self.lagMs === 0 ? status.self.problem : '')
   return {
     ...{ ...common, logEnd, lagBytes, lagMs, bytesPerSecond, problem, isDiverged },
@@ -223,15 +223,15 @@ function disconnectedSlaveState(
   // The slave's master may be registered elsewhere, so trust the slave's own report.
   const isInSync = master === undefined && self?.isInSync === true
   const reason = refused?.problem || (master ? 'not connected to its master' : 'it has no running master')
-  // A refusal without an address may concern another slave on the same machine. A TernMQ slave knows its own state.
+  // The master's record of a refused slave may name only the host, and so concern another slave on that machine.
   const isOwn = refused?.address === address || !self?.processId
   const isDiverged = self?.isDiverged === true || (isOwn && refused?.isDiverged === true)
   const newName = status?.groupBefore && newNameProblem(status.groupBefore, address)
   return {
     logEnd: self?.logEnd,
-    // The length of a diverged log does not show how much it lacks.
+    // The lag of a diverged log is unknown, because its length does not show how much it lacks.
     lagBytes: isDiverged ? undefined : bytesBehind(master, self),
-    // A refused slave contacts its master at each attempt, so the last contact does not show the age of its log.
+    // The time lag of a refused or diverged slave is unknown: it keeps contacting its master, but copies nothing.
     lagMs: isInSync ? self.lagMs : refused || isDiverged ? undefined : self?.lagMs || undefined,
     isInSync,
     bytesPerSecond: 0,

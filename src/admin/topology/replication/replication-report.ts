@@ -45,7 +45,7 @@ export async function reportOf(
   } catch (error) {
     const isUnknown =
       error instanceof ClientError && /request is not signed|signature failed/.test(error.message)
-    // If a master refuses the user, all brokers would. A slave may just not have replicated a new user yet.
+    // Fail if a master does not know the user. Tolerate a slave, which may not have replicated a new user yet.
     if (isUnknown && broker.brokerId === MASTER_ID) throw error
     const isRefused = isUnknown || (error instanceof ClientError && error.code === 'noPermission')
     const failure = `${isRefused ? ACCESS_DENIED_PREFIX : 'does not respond'}: ${messageOf(error)}`
@@ -75,7 +75,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
   const settings = parseJavaProperties(
     (await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString(),
   )
-  // With DLedger, the replication status request fails.
+  // A RocketMQ broker that uses DLedger cannot answer the replication status request.
   const hasLedger = settings.get('enableDLegerCommitLog') === 'true'
   const body = hasLedger
     ? undefined
@@ -104,7 +104,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
       ...UNREPORTED_FIELDS,
       address: slave.text('addr', ''),
       brokerId: -1,
-      // Cap the offset, because an empty TernMQ slave reports 1 in order to get the whole log.
+      // Cap the slave's offset at the master's log end: an empty TernMQ slave reports 1, to request the whole log.
       logEnd: Math.min(slave.integer('slaveAckOffset', 0), logEnd),
       lagBytes: Math.max(slave.integer('diff', 0), 0),
       isInSync: slave.flag('inSync', false),
@@ -116,7 +116,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
   }
 }
 
-/** Tells TernMQ 0.1.0 from RocketMQ, which report replication alike, by sending a request that only TernMQ has. */
+/** Distinguishes TernMQ 0.1.0 from RocketMQ, whose reports look alike, by sending a request that only TernMQ has. */
 async function detectRelease(cluster: Cluster, broker: BrokerAddress): Promise<Release> {
   const body = await bodyIfSupported(cluster, broker, RequestCode.TERN_LIST_OFFSET_CHANGES)
   return body ? RELEASE_0_1 : ROCKETMQ_RELEASE

@@ -1,10 +1,10 @@
 import type { ReplicaStatus } from '../../../protocol/body/replication-status.ts'
 import type { BrokerReport, BrokerWithReport } from './replication-report.ts'
 
-/** RocketMQ brokers close a connection without data after this time (haHousekeepingInterval). */
+/** RocketMQ closes a replication connection that is idle for this long (haHousekeepingInterval). */
 const SILENT_MS_MAX = 20_000
 
-/** For RocketMQ, a slave is in sync while it lacks fewer bytes (haMaxGapNotInSync). */
+/** RocketMQ counts a slave as in sync while it lags by fewer bytes than this (haMaxGapNotInSync). */
 const IN_SYNC_BYTES = 256 * 1024 * 1024
 
 /** The entries of a master's slave list, matched to the registered slaves. */
@@ -43,7 +43,7 @@ export function hostOf(address: string): string {
 
 /** Estimates the list entry for a slave whose master reports no slave list. */
 function estimateEntry(master: BrokerReport, { address, status }: BrokerWithReport): ReplicaStatus[] {
-  if (!status || isCopying(status) === false) return []
+  if (!status || isReplicating(status) === false) return []
   const lagBytes = Math.max(master.self.logEnd - status.self.logEnd, 0)
   return [{ ...status.self, address, lagBytes, lagMs: 0, isInSync: lagBytes < IN_SYNC_BYTES }]
 }
@@ -52,9 +52,9 @@ function canMatchEntry({ address, status }: BrokerWithReport, entry: ReplicaStat
   if (entry.address === address) return true
   const host = hostOf(address)
   if (entry.brokerId >= 0 || (entry.address !== host && hostOf(entry.address) !== host)) return false
-  // Replicating slaves match connection entries, and the others match refusal entries. A RocketMQ master lists a
-  // diverged slave whenever it compares its log again.
-  return !status || status.self.isDiverged || isCopying(status) !== (entry.problem !== '')
+  // A replicating slave can match only an entry without a problem, and other slaves only one with a problem. A diverged
+  // slave can match both, because a RocketMQ master lists it on every retry.
+  return !status || status.self.isDiverged || isReplicating(status) !== (entry.problem !== '')
 }
 
 interface Pair {
@@ -62,7 +62,7 @@ interface Pair {
   readonly entry: ReplicaStatus
 }
 
-/** Sorts candidate matches, the best first: by certainty, then by log end, then by last contact. */
+/** Sorts candidate pairs of a slave and an entry in its master's list: by certainty, log end, then last contact. */
 function byFit(one: Pair, other: Pair): number {
   const distance = ({ entry, slave }: Pair): number =>
     Math.abs(entry.logEnd - (slave.status?.self.logEnd ?? 0))
@@ -75,7 +75,7 @@ function byFit(one: Pair, other: Pair): number {
 }
 
 function matchUncertainty({ entry, slave: { address, status } }: Pair): number {
-  // A slave that the master lists as missing may have reconnected without being recognized, so rank that entry last.
+  // Rank the master's "slave is missing" entry last: the slave may have reconnected under another entry.
   if (entry.address === address) return entry.brokerId >= 0 && entry.problem !== '' ? 5 : 0
   if (!status || (status.self.isDiverged && entry.problem === '')) return 4
   if (!status.hasLogEndOnly) return 1
@@ -85,7 +85,7 @@ function matchUncertainty({ entry, slave: { address, status } }: Pair): number {
 /**
  * Whether a slave reports that it replicates. RocketMQ 5 reports only its last contact time, and RocketMQ 4 nothing.
  */
-function isCopying({ hasLogEndOnly, masterReadMs, self }: BrokerReport): boolean | undefined {
+function isReplicating({ hasLogEndOnly, masterReadMs, self }: BrokerReport): boolean | undefined {
   if (hasLogEndOnly) return undefined
   const isOfRocketmq = self.processId === 0
   return isOfRocketmq ? masterReadMs > 0 && self.lagMs < SILENT_MS_MAX : self.isInSync

@@ -14,7 +14,7 @@ export async function findSurvivors(cluster: Cluster, broker: string): Promise<S
   const survivors = new Map<string, Survivor>()
   /** The members known to be running because another member is connected to them. */
   const running = new Set<string>()
-  let next = broker.includes(':') ? broker.split(',') : await listedAs(cluster, broker)
+  let next = broker.includes(':') ? broker.split(',') : await addressesOfBrokerName(cluster, broker)
   while (next.length > 0) {
     for (const address of next) asked.add(address)
     const found = await Promise.all(
@@ -41,7 +41,7 @@ export async function findSurvivors(cluster: Cluster, broker: string): Promise<S
   )
 }
 
-async function listedAs(cluster: Cluster, brokerName: string): Promise<string[]> {
+async function addressesOfBrokerName(cluster: Cluster, brokerName: string): Promise<string[]> {
   const { namesrvAddresses } = cluster.client.admin
   const [registered, ...keptOut] = await Promise.all([
     cluster.brokers(),

@@ -63,10 +63,10 @@ export class HeldLock implements DiskLock {
   readonly #logs: readonly LogFolder[]
   readonly #onReleased: () => void
   #stopListening: (() => void) | undefined
-  #watches: ((() => void) | undefined)[] = []
-  #isDirOurs = false
+  #stopWatchCallbacks: ((() => void) | undefined)[] = []
+  #hasCreatedDir = false
   #timer: Timer | undefined
-  #heartbeats = 0
+  #heartbeatCount = 0
   #isHeld = true
   #isHeartbeatFailing = false
   #isLost = false
@@ -119,7 +119,7 @@ export class HeldLock implements DiskLock {
 
   /** Restores the previous lock file, because its owner turned out to be running. */
   restore(before: string): void {
-    this.#end()
+    this.#stopHolding()
     this.#env.swapSync(this.#path, this.#text, before)
   }
 
@@ -128,33 +128,32 @@ export class HeldLock implements DiskLock {
     // Clear the lock before deleting the heartbeat file: while the lock names this process, any change of that file
     // looks like a heartbeat.
     if (!this.#isLost) this.#clear()
-    this.#end()
+    this.#stopHolding()
     this.#onReleased()
   }
 
   check(isDone = false): void {
     if (this.#isLost || this.#isRefusingWrites) throw new MqError('notWritable', LOCK_LOST_TEXT)
-    // reads only one clock per call, because that is most of the cost. Before a write it is the
-    // wall clock, as the monotonic clock stops while the machine is suspended. After it, it is the
-    // monotonic clock, as the wall clock may be set back.
+    // Read only one clock, as that is most of the cost. Before a write, use the wall clock, because the monotonic clock
+    // stops during a suspension. After a write, use the monotonic clock, because the wall clock may be set back.
     const ageMs = isDone ? this.#env.monoMs() - this.#verifiedMonoMs : this.#env.nowMs() - this.#verifiedMs
     if (ageMs >= CHECK_VALID_MS && this.#isHeld) this.#verify()
   }
 
   #createOwnerFiles(): void {
     const world = this.#env
-    this.#isDirOurs = world.makeDirSync(this.#dir)
+    this.#hasCreatedDir = world.makeDirSync(this.#dir)
     this.#stopListening = world.listen(socketPathOf(this.#path, world.self))
     world.writeSync(this.#heartbeatPath, this.#nextHeartbeatText())
     this.#markVerified(world.monoMs(), world.nowMs())
   }
 
   #removeOwnerFiles(): void {
-    for (const stopWatching of this.#watches.splice(0)) stopWatching?.()
+    for (const stopWatching of this.#stopWatchCallbacks.splice(0)) stopWatching?.()
     this.#stopListening?.()
     this.#stopListening = undefined
     this.#env.removeSync(this.#heartbeatPath)
-    if (this.#isDirOurs || isInLog(this.#path)) this.#env.removeDirSync(this.#dir)
+    if (this.#hasCreatedDir || isInLog(this.#path)) this.#env.removeDirSync(this.#dir)
   }
 
   #clear(): void {
@@ -162,7 +161,7 @@ export class HeldLock implements DiskLock {
     else this.#env.swapSync(this.#path, this.#text, '')
   }
 
-  #end(): void {
+  #stopHolding(): void {
     this.#isHeld = false
     this.#timer?.cancel()
     this.#removeOwnerFiles()
@@ -171,7 +170,7 @@ export class HeldLock implements DiskLock {
   #nextHeartbeatText(): string {
     return heartbeatTextOf(
       { ...this.#env.note, hasSocket: this.#stopListening !== undefined },
-      ++this.#heartbeats,
+      ++this.#heartbeatCount,
     )
   }
 
@@ -190,7 +189,7 @@ export class HeldLock implements DiskLock {
       const text = await this.#env.read(this.#path)
       if (!this.#isHeld) return
       this.#checkOwner(text)
-      if (this.#heartbeats % LOG_CHECK_HEARTBEATS === 0) this.#checkLogUsers()
+      if (this.#heartbeatCount % LOG_CHECK_HEARTBEATS === 0) this.#checkLogUsers()
       this.#markVerified(monoMs, nowMs)
       this.#isHeartbeatFailing = false
     } catch (error) {
@@ -230,7 +229,7 @@ export class HeldLock implements DiskLock {
   #watch(): void {
     const timerWheel = timerWheelOf(this.#path)
     const wheelMs = this.#env.modifiedMs(timerWheel)
-    this.#watches = [
+    this.#stopWatchCallbacks = [
       this.#env.watch(this.#path, () => this.#lockFileChanged()),
       this.#env.watch(timerWheel, () => {
         if (this.#env.modifiedMs(timerWheel) !== wheelMs) this.#stopForRocketMq()

@@ -23,7 +23,7 @@ export interface LockEnvironment {
    * @throws ENOENT if the file does not exist
    */
   rewrite(path: string, text: string): Promise<void>
-  /** No error if the file does not exist. */
+  /** Deletes a file. No error if it does not exist. */
   removeSync(path: string): void
   /**
    * Atomically replaces a file by one with this text, if it still contains `before`.

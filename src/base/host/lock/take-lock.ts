@@ -21,10 +21,10 @@ const STORE_WATCH_MS = 12_000
  */
 const LOG_WATCH_MS = 15_000
 
-/** Files of the store may be this much newer than the released lock, for example in a copy. */
+/** A store's files may be this much newer than its released lock (as in a copy) and still count as closed. */
 const CLOSE_TOLERANCE_MS = 1000
 
-/** A running broker has no files older than this. Includes a margin for clock differences. */
+/** A store whose files are all older than this has no running broker. Includes a margin for clock differences. */
 const RECENT_MS_MAX = 20_000
 
 const POLL_MS = 250
@@ -219,7 +219,7 @@ class OwnerSearch {
     }
   }
 
-  /** When the store was closed. Zero for a new store, because none of the commit log can be its own. */
+  /** When the store was last closed. Zero for a new store, so that any write to its commit log counts as foreign. */
   #closedMs(): number {
     const rootDir = rootDirOf(this.#path)
     const isNew = ['abort', 'checkpoint'].every((name) => {
@@ -230,8 +230,8 @@ class OwnerSearch {
   }
 
   /**
-   * @returns whether a sign of activity was found in time. False if the lock file changes in the
-   *   meantime; the next attempt then checks the new owner.
+   * Polls for another broker's activity for up to `limitMs`. Returns false if there is none, or if the lock file
+   * changes meanwhile; the next attempt then checks the new owner.
    */
   async #watch(limitMs: number, isActive: () => boolean): Promise<boolean> {
     const world = this.#world

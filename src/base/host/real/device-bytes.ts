@@ -36,9 +36,9 @@ function matchesPageCache(direct: number, path: string, from: number, end: numbe
       const count = tryRead(cached, shown, at)
       if (count === 0) return true
       const length = Math.ceil((count ?? 1) / BLOCK_BYTES) * BLOCK_BYTES
-      // Skip a block that the page cache cannot read either, because it cannot be written again.
+      // Skip a block that the page cache cannot read either: there is no good copy to compare or rewrite.
       if (count !== undefined) {
-        // Linux can report the failed write once more, to a direct read
+        // Linux can report an earlier failed write again, as the error of this direct read.
         if (tryRead(direct, prefaulted(onDevice, length), at) === undefined) return false
         const last = Math.min(end - at, count)
         const first = Math.min(Math.max(from - at, 0), last)

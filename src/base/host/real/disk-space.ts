@@ -4,7 +4,7 @@ import type { DiskSpace } from '../../host.ts'
 /** Type of FUSE file systems. Docker Desktop, sshfs and many others use them. */
 const FUSE_TYPE = 0x65735546
 
-/** Block size of such a file system if it reports none. */
+/** Block size assumed for a FUSE file system that reports none. */
 const FUSE_BLOCK_BYTES = 4096
 
 /**

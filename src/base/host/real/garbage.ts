@@ -70,9 +70,9 @@ export function collectNow(type: 'minor' | 'major'): void {
   else collect()
 }
 
-const CHECK_MS = 20
+const MEMORY_CHECK_MS = 20
 
-/** The collection of a larger heap would take more than about 100 ms, so it is done in small steps. */
+/** Largest heap that is collected in one pause. A larger one would block for over 100 ms, so it is done in steps. */
 const STOPPING_HEAP_BYTES_MAX = 128 * 1024 * 1024
 
 /** Detects that memory use has grown by `stepBytes` above its lowest value since the last detection. */
@@ -115,7 +115,7 @@ export function collectEarly(processBytes: number): void {
       if (heapBytes > STOPPING_HEAP_BYTES_MAX) beginCollection()
       else collectNow('major')
     } else if (young.hasGrown(bufferBytes + heapBytes, isAbove(0.7))) collectNow('minor')
-  }, CHECK_MS).unref()
+  }, MEMORY_CHECK_MS).unref()
 }
 
 function heapSpaceOf(name: string): { space_size: number; space_used_size: number } {
@@ -123,21 +123,21 @@ function heapSpaceOf(name: string): { space_size: number; space_used_size: numbe
   return spaces.find((space) => space.space_name === name) ?? { space_size: 0, space_used_size: 0 }
 }
 
-let collections: FinalizationRegistry<undefined> | undefined
+let gcWatcher: FinalizationRegistry<undefined> | undefined
 
 /** Calls back after each full garbage collection, with the size of the objects that have survived it. */
 export function watchLiveHeap(callback: (bytes: number) => void): void {
-  collections = new FinalizationRegistry(() => {
-    collections?.register({}, undefined)
+  gcWatcher = new FinalizationRegistry(() => {
+    gcWatcher?.register({}, undefined)
     const spaces = process.getBuiltinModule('node:v8').getHeapSpaceStatistics()
     const old = spaces.filter((space) => !space.space_name.startsWith('new_'))
     callback(old.reduce((sum, space) => sum + space.space_used_size, 0))
   })
-  collections.register({}, undefined)
+  gcWatcher.register({}, undefined)
 }
 
 const ACCEPTS_PER_CHECK = 1024
-const ACCEPTS_GROWTH = 1.2
+const ACCEPT_GC_GROWTH_FACTOR = 1.2
 
 let acceptCount = 0
 let collectedBytes = Number.POSITIVE_INFINITY
@@ -149,7 +149,7 @@ let collectedBytes = Number.POSITIVE_INFINITY
 export function collectBetweenAccepts(): void {
   if (++acceptCount % ACCEPTS_PER_CHECK !== 0) return
   const bytes = heapSpaceOf('old_space').space_used_size
-  const hasGrown = bytes > ACCEPTS_GROWTH * collectedBytes
+  const hasGrown = bytes > ACCEPT_GC_GROWTH_FACTOR * collectedBytes
   if (hasGrown || bytes < collectedBytes) collectedBytes = bytes
   if (hasGrown) beginCollection()
 }

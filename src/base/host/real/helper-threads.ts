@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { availableParallelism, constants, getPriority, setPriority } from 'node:os'
 
-/** Node.js starts its threads in this order: the event loop, a scheduler, the helpers of V8, and all others. */
+/** Index of V8's first helper thread. Node.js starts the event loop, a scheduler, V8's helpers, then all others. */
 const FIRST_HELPER = 2
 const HELPER_COUNT = 4
 

@@ -1,6 +1,6 @@
 import { errnoOf } from '../../errors.ts'
 
-/** Pauses between attempts, in ms. In total less than half a second, as they block the event loop. */
+/** Pauses in ms between attempts on a file that is in use. Under half a second in total, as they block the loop. */
 const PAUSES_MS = [5, 10, 20, 40, 80, 160]
 
 /** Windows errors for a file that another program has open. */

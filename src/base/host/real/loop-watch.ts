@@ -2,7 +2,7 @@ import { type IntervalHistogram, monitorEventLoopDelay, PerformanceObserver } fr
 import { highestOf } from '../../lists.ts'
 import type { EventLoopStats } from '../../process-usage.ts'
 
-/** Interval of the measurement. It is subtracted from each reading, which includes it. */
+/** Sampling interval of the event loop delay. Each sample includes it, so it is subtracted. */
 const RESOLUTION_MS = 5
 
 /** Length of one measuring period. The periods of the last minute are reported. */

@@ -64,7 +64,7 @@ export function isPortableLz4(bytes: Buffer, content: Buffer): boolean {
   }
   if (at + (flags & HAS_CHECKSUM ? 8 : 4) !== bytes.length) return false
   const end = at - (flags & HAS_BLOCK_CHECKSUMS ? 4 : 0)
-  // Check the final literals. In a short block, the first byte is a token and is left out.
+  // Check that the block ends with literals. In a short block, skip the first byte, which is the LZ4 token.
   for (let back = Math.min(LAST_LITERAL_BYTES, blockBytes - 1); back > 0; back--)
     if (bytes[end - back] !== content[content.length - back]) return false
   return true
@@ -107,14 +107,14 @@ class FrameReader {
       const length = header & 0x7fff_ffff
       const end = this.#at + length
       // the highest bit marks a block that is not compressed
-      total += header === length ? this.#sequences(end) : length
+      total += header === length ? this.#measureBlock(end) : length
       this.#at = end + checksumBytes
     }
     return total
   }
 
   /** Returns the decompressed size of a block. Each sequence has a token, literals and, except the last, a match. */
-  #sequences(end: number): number {
+  #measureBlock(end: number): number {
     let total = 0
     while (this.#at < end) {
       const token = this.#byte()

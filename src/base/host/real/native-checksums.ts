@@ -12,7 +12,7 @@ export function nativeChecksums(): Checksums | undefined {
   try {
     return loadOptionalPackage('@node-rs/crc32') as Checksums | undefined
   } catch {
-    // the package has no binary for some platforms. The caller's own code has the same results
+    // The package has no binary for some platforms. Callers then compute the same checksums without it.
     return undefined
   }
 }

@@ -28,13 +28,13 @@ export const CODEC_SOURCES = {
 /** The code with which node:zlib reports that `maxOutputLength` is exceeded. */
 const OUTPUT_TOO_LARGE = 'ERR_BUFFER_TOO_LARGE'
 
-/** ZSTD_error_dstSize_tooSmall, at the end of an error text of the package. */
+/** The text with which the zstd package's errors end if the output is too large (ZSTD_error_dstSize_tooSmall). */
 const ZSTD_FULL = 'code -70'
 
 /** The default level of Node.js and zstd-jni. */
 export const ZSTD_LEVEL = 3
 
-/** ZSTD_c_compressionLevel. */
+/** Id of zstd's compression level parameter, ZSTD_c_compressionLevel. */
 const ZSTD_LEVEL_PARAMETER = 100
 
 /** Each frame counts as at least this much output, because node:zlib allocates a buffer of this size for it. */

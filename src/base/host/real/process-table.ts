@@ -71,7 +71,7 @@ export function fcntlOwnerIn(
   return fcntlLocksIn(locks).find(({ place }) => place === file)?.pid
 }
 
-/** Returns all processes that hold such a lock on any file, as every running RocketMQ broker does. */
+/** Returns all processes that hold an `fcntl` lock on any file, as every running RocketMQ broker does. */
 export function fcntlOwners(): number[] {
   return [...new Set(fcntlLocksIn(readProc('/proc/locks')).map(({ pid }) => pid))]
 }

@@ -8,7 +8,7 @@ import { endsOf, type SocketEnds } from './socket-ends.ts'
 /** Timeout for the PROXY header. Load balancers send it right after they have connected. */
 const HEADER_MS_MAX = 5000
 
-/** Limit of sockets that wait for a header, which no connection limit counts. Beyond it, the oldest times out. */
+/** Limit of sockets that wait for their PROXY header. Beyond it, the oldest one times out at once. */
 const WAITING_MAX = 256
 
 /** Placeholder address of a proxied client for which only loopback addresses are known. */

@@ -4,10 +4,10 @@ import type { Clock, LocalTime, Timer } from '../../host.ts'
 /** Maximum delay of a Node.js timer. Longer delays would fire immediately. */
 const TIMER_MS_MAX = 2_147_483_647
 
-/** The clock of the machine. Timers never fire early; those of Node.js may do so by a fraction of a millisecond. */
+/** The machine's clock. Its timers never fire early, unlike those of Node.js (by a fraction of a millisecond). */
 export class RealClock implements Clock {
-  #waiting: (() => void)[] = []
-  #armed = false
+  #endOfTurnCallbacks: (() => void)[] = []
+  #isTurnEndScheduled = false
 
   nowMs(): number {
     return Date.now()
@@ -44,8 +44,8 @@ export class RealClock implements Clock {
   }
 
   endOfTurn(callback: () => void): void {
-    this.#waiting.push(callback)
-    this.#arm()
+    this.#endOfTurnCallbacks.push(callback)
+    this.#scheduleTurnEnd()
   }
 
   localTime(epochMs: number): LocalTime {
@@ -61,16 +61,16 @@ export class RealClock implements Clock {
     }
   }
 
-  #arm(): void {
-    if (this.#armed) return
-    this.#armed = true
-    setImmediate(this.#run)
+  #scheduleTurnEnd(): void {
+    if (this.#isTurnEndScheduled) return
+    this.#isTurnEndScheduled = true
+    setImmediate(this.#runEndOfTurn)
   }
 
-  readonly #run = (): void => {
-    const callbacks = this.#waiting
-    this.#waiting = []
-    this.#armed = false
+  readonly #runEndOfTurn = (): void => {
+    const callbacks = this.#endOfTurnCallbacks
+    this.#endOfTurnCallbacks = []
+    this.#isTurnEndScheduled = false
     let done = 0
     try {
       for (const callback of callbacks) {
@@ -80,8 +80,8 @@ export class RealClock implements Clock {
     } finally {
       // if a callback throws, the remaining ones run in the next turn
       if (done < callbacks.length) {
-        this.#waiting = callbacks.slice(done).concat(this.#waiting)
-        this.#arm()
+        this.#endOfTurnCallbacks = callbacks.slice(done).concat(this.#endOfTurnCallbacks)
+        this.#scheduleTurnEnd()
       }
     }
   }

@@ -110,8 +110,7 @@ export class RealConnection implements Connection {
     if (this.#isEnded || !this.#socket.writable) return true
     const done = this.#writeDirectly(bytes)
     if (done === bytes.length) return true
-    // Node.js calls back later even if the kernel has taken the bytes; the length is correct
-    // immediately
+    // Node.js always calls back later, but the socket's buffered length shows at once if the kernel took the bytes.
     this.#socket.write(done > 0 ? bytes.subarray(done) : bytes, this.#onWritten)
     if (this.#socket.writableLength === 0) return true
     this.#mustCallDrained = true

@@ -9,7 +9,7 @@ import { withSlashes } from './slashes.ts'
 /** Real paths of the lock files held by this process. */
 const heldLockPaths = new Set<string>()
 
-const silent: Logger = {
+const silentLog: Logger = {
   debug: () => undefined,
   info: () => undefined,
   warn: () => undefined,
@@ -18,7 +18,7 @@ const silent: Logger = {
 
 /** @throws MqError storeLocked if any process holds the lock, including this one */
 export async function lockFile(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<DiskLock> {
-  const { realPath, onReleased } = hold(path)
+  const { realPath, onReleased } = registerLockPath(path)
   try {
     return await takeLock(new RealLockEnvironment(), { path: realPath, log, logs, onReleased })
   } catch (error) {
@@ -33,7 +33,7 @@ export async function checkFileUnlocked(
   log: Logger,
   logs?: readonly LogFolder[],
 ): Promise<void> {
-  const { realPath, onReleased } = hold(path)
+  const { realPath, onReleased } = registerLockPath(path)
   await checkUnlocked(new RealLockEnvironment(), { path: realPath, log, logs, onReleased }).finally(
     onReleased,
   )
@@ -41,16 +41,16 @@ export async function checkFileUnlocked(
 
 /** @throws MqError storeLocked if a visible process holds the lock, including this one */
 export function lockFileSync(path: string): DiskLock {
-  const { realPath, onReleased } = hold(path)
+  const { realPath, onReleased } = registerLockPath(path)
   try {
-    return takeLockSync(new RealLockEnvironment(), { path: realPath, log: silent, onReleased })
+    return takeLockSync(new RealLockEnvironment(), { path: realPath, log: silentLog, onReleased })
   } catch (error) {
     onReleased()
     throw error
   }
 }
 
-function hold(path: string): { readonly realPath: string; onReleased(): void } {
+function registerLockPath(path: string): { readonly realPath: string; onReleased(): void } {
   const realPath = `${withSlashes(fs.realpathSync(dirname(path)))}/${basename(path)}`
   if (heldLockPaths.has(realPath)) throw new MqError('storeLocked', `${path} is locked by this process`)
   heldLockPaths.add(realPath)

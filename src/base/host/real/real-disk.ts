@@ -33,7 +33,7 @@ const backgroundSyncs = new SyncLimiter(process.env.UV_THREADPOOL_SIZE)
  * are interrupted by a signal, but not interrupted reads (on FUSE and NFS).
  */
 export class RealDisk implements Disk {
-  /** Linux counts the data read from devices per process where this file exists. */
+  /** Whether the system counts the bytes that this process reads from devices (Linux, with /proc/self/io). */
   readonly #countsReads = fs.existsSync('/proc/self/io')
   readonly #platform: string
 
@@ -265,7 +265,7 @@ class RealFile implements File {
     return this.#ifSameFile(await readDirect({ path: this.#path, at }))
   }
 
-  /** Returns a direct read's data only if the path, which that read reopens, still names this file. */
+  /** Returns a direct read's data only if the file was not replaced meanwhile. A direct read reopens it by path. */
   #ifSameFile(read: Buffer | string): Buffer | undefined {
     if (typeof read === 'string' || !this.#open) return undefined
     const own = fs.fstatSync(this.#handle, { bigint: true })

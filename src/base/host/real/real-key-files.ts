@@ -21,7 +21,7 @@ function stampOf(path: string): string {
     const { mtimeMs, size, ino } = statSync(path)
     return `${mtimeMs}:${size}:${ino}`
   } catch (error) {
-    // Use the error as the file's stamp. The next read of the file throws it.
+    // Use the error text as the file's version stamp. The next read of the file reports the error.
     return messageOf(error)
   }
 }

@@ -120,7 +120,7 @@ export class RealLockEnvironment implements LockEnvironment {
     if (!isHere) return 'unseen'
     const state = note.hasSocket ? await ownerStateAt(socketPath) : 'unseen'
     if (state !== 'unseen') return state
-    // A running process may own another copy of this directory, so `unseen` lets its heartbeats decide.
+    // Return `unseen` for a live process: it may own another copy of this directory, so its heartbeats must decide.
     return note.pidNamespace === this.note.pidNamespace && !isRunning(owner) ? 'ended' : 'unseen'
   }
 

@@ -245,7 +245,7 @@ function openSecureSocket(to: Endpoint, address: string, tls: ClientTls): TLSSoc
   const socket: TLSSocket = openTlsSocket({
     ...socketOptions(address, to.port),
     ...tlsOptions(to, tls),
-    // Node.js calls this only if a trusted authority has signed the certificate.
+    // Node.js calls this host name check only if a trusted authority has signed the certificate.
     checkServerIdentity: (name, certificate) => {
       let revoked: Error | undefined
       const forget = tls.credentials.revocations?.watch(certificatesOf(certificate), 'server', (reason) => {

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import type { Random } from '../../host.ts'
 
 /**
- * Random numbers that cannot be reproduced, so forks share one stream. Secrets need `bytes`, which
- * come from the operating system.
+ * Non-reproducible random numbers; `fork` returns the same stream. For secrets use `bytes`, which come from the
+ * operating system.
  */
 export class RealRandom implements Random {
   u32(): number {

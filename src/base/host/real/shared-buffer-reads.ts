@@ -3,8 +3,8 @@ import { Readable } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 
 /**
- * Maximum bytes per read, four times the default of Node.js. Fewer frames are split between two
- * reads, which costs a tenth of the time for a message of 1 KiB.
+ * Maximum bytes per socket read, four times the default of Node.js. Fewer frames are then split between two reads,
+ * which would cost a tenth of the time for a message of 1 KiB.
  */
 export const READ_BYTES = 256 * 1024
 
@@ -39,7 +39,7 @@ export class SharedBufferReads {
    * be set before the socket reads.
    */
   receiver: ((chunk: Buffer) => boolean) | undefined
-  /** File descriptor of the socket after `takeOver`; -1 before that, and on Windows. */
+  /** File descriptor of an accepted socket, set by `takeOver`. It is -1 before that, and on Windows. */
   descriptor = -1
 
   /** Option for a socket that uses these reads. */

@@ -10,24 +10,24 @@ const THREADS_KEPT_FREE = 2
  */
 export class SyncLimiter {
   readonly #waiting: (() => void)[] = []
-  #free: number
+  #freeSlots: number
 
   /** @param poolThreads value of `UV_THREADPOOL_SIZE` */
   constructor(poolThreads: string | undefined) {
     const threads = poolThreads === undefined ? POOL_THREADS : Number.parseInt(poolThreads, 10) || 1
-    this.#free = Math.max(threads - THREADS_KEPT_FREE, 1)
+    this.#freeSlots = Math.max(threads - THREADS_KEPT_FREE, 1)
   }
 
   /** Calls `sync` as soon as the limit allows it, in the order of these calls. */
   async run(sync: () => Promise<void>): Promise<void> {
-    if (this.#free > 0) this.#free--
+    if (this.#freeSlots > 0) this.#freeSlots--
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {
       await sync()
     } finally {
       const next = this.#waiting.shift()
       if (next) next()
-      else this.#free++
+      else this.#freeSlots++
     }
   }
 }

@@ -26,9 +26,9 @@ export class TlsAcceptor {
   }
 
   /**
-   * @param socket a new connection from which nothing has been read
+   * Accepts a TLS or plain connection on a socket from which nothing has been read.
    * @param isOwn returns whether this process has opened it. Its bytes then do not leave the machine
-   * @param reads see `RealConnection`
+   * @param reads set if the socket passes its data to `reads` instead of emitting it
    */
   accept(socket: Socket, ends: SocketEnds, isOwn: () => boolean, reads?: SharedBufferReads): Connection {
     return new SniffedConnection(socket, ends, {

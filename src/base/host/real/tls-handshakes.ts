@@ -53,7 +53,7 @@ export class TlsHandshakes {
     this.#handshakes.delete(place)
   }
 
-  /** Checks a client's certificate. A resumed session keeps its first one; Node.js returns the chain only once. */
+  /** Checks a client's certificate. A resumed TLS session keeps its original one, but Node.js gives no chain for it. */
   #checkCertificate(socket: TLSSocket, peer: Endpoint | undefined): void {
     const certificate = socket.getPeerX509Certificate()
     if (!certificate) return

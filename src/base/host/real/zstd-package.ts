@@ -3,9 +3,9 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { loadOptionalPackage } from './installed-package.ts'
 
-const NAME = '@bokuweb/zstd-wasm'
+const PACKAGE_NAME = '@bokuweb/zstd-wasm'
 
-/** The part of the JavaScript API that is used here. Node's types lack it. */
+/** The part of the WebAssembly API that is used here. Node's types lack it. */
 declare const WebAssembly: {
   Module: new (bytes: Buffer) => object
   Instance: new (module: object, imports: object) => object
@@ -37,10 +37,10 @@ interface EmscriptenModule {
  * asynchronous, but recovery cannot wait, so this uses Emscripten's hook `instantiateWasm`.
  */
 export function zstdPackage(): Zstd | undefined {
-  const zstd = loadOptionalPackage(NAME) as ZstdPackage | undefined
+  const zstd = loadOptionalPackage(PACKAGE_NAME) as ZstdPackage | undefined
   if (!zstd) return undefined
   const load = createRequire(import.meta.url)
-  const dir = dirname(load.resolve(NAME))
+  const dir = dirname(load.resolve(PACKAGE_NAME))
   const { Module: runtime } = load(join(dir, 'module.js')) as { Module: EmscriptenModule }
   // Another bundle in this process may have started the WebAssembly runtime already.
   if (!('calledRun' in runtime)) {

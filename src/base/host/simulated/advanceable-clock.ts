@@ -13,7 +13,7 @@ export class AdvanceableClock implements Clock {
   #realTimer: Timer | undefined
   #realTimerAtMs = Number.POSITIVE_INFINITY
   #turnEndCount = 0
-  #isMoving = false
+  #isAdvancing = false
 
   nowMs(): number {
     return Math.floor(this.#real.nowMs() + this.#aheadMs)
@@ -61,8 +61,8 @@ export class AdvanceableClock implements Clock {
    * @throws the error of a timer callback; the remaining timers stay pending
    */
   async advance(delayMs: number, settled: () => Promise<void>): Promise<void> {
-    if (this.#isMoving) throw new Error('the clock is already being advanced')
-    this.#isMoving = true
+    if (this.#isAdvancing) throw new Error('the clock is already being advanced')
+    this.#isAdvancing = true
     try {
       const endMs = this.monoMs() + delayMs
       await settled()
@@ -73,7 +73,7 @@ export class AdvanceableClock implements Clock {
       }
       this.#aheadMs += Math.max(0, endMs - this.monoMs())
     } finally {
-      this.#isMoving = false
+      this.#isAdvancing = false
       this.#arm()
     }
   }
@@ -98,17 +98,17 @@ export class AdvanceableClock implements Clock {
   /** Sets a real timer for the next timer of this clock. */
   #arm(): void {
     const atMs = this.#timers.nextAtMs
-    if (this.#isMoving || atMs === this.#realTimerAtMs) return
+    if (this.#isAdvancing || atMs === this.#realTimerAtMs) return
     this.#realTimer?.cancel()
     this.#realTimerAtMs = atMs
     this.#realTimer = Number.isFinite(atMs)
-      ? this.#real.after(Math.max(0, atMs - this.monoMs()), this.#due)
+      ? this.#real.after(Math.max(0, atMs - this.monoMs()), this.#onRealTimer)
       : undefined
   }
 
-  readonly #due = (): void => {
+  readonly #onRealTimer = (): void => {
     this.#realTimerAtMs = Number.POSITIVE_INFINITY
-    if (this.#isMoving) return
+    if (this.#isAdvancing) return
     try {
       this.#fireDue()
     } finally {

@@ -1,7 +1,7 @@
 import { errnoError } from '../errno-error.ts'
 
 /**
- * Calls of a disk. Those that change it are *ops*, at which a crash can be simulated. The calls
+ * Kinds of disk calls. Those that change the disk are counted as *ops*, at which a crash can be simulated. The kinds
  * from `open` on can fail or be delayed, but are not counted.
  */
 export type DiskCallKind =
@@ -57,7 +57,7 @@ interface Fault {
   readonly skipsSync?: boolean
 }
 
-/** Describes a call. The fields are those of `DiskOp`. */
+/** A call to a faulty disk, before it is numbered as a `DiskOp`. */
 export interface DiskCall {
   readonly kind: DiskCallKind
   readonly path: string
@@ -81,7 +81,7 @@ interface FaultEffect {
 export class DiskFaults {
   /** All ops so far, if `record` was set. */
   readonly ops: DiskOp[] = []
-  readonly #record: boolean
+  readonly #recordsOps: boolean
   #opCount = 0
   #faults: Fault[] = []
   #crashIndex: number | undefined
@@ -89,7 +89,7 @@ export class DiskFaults {
   #crashed: string | undefined
 
   constructor(record: boolean) {
-    this.#record = record
+    this.#recordsOps = record
   }
 
   get opCount(): number {
@@ -133,13 +133,13 @@ export class DiskFaults {
     const permit = this.#begin(call)
     if (permit.until) {
       await permit.until()
-      this.#check()
+      this.#throwIfCrashed()
     }
     return this.#finish(call, permit, effect)
   }
 
   #begin(call: DiskCall): FaultEffect {
-    this.#check()
+    this.#throwIfCrashed()
     const index = READ_ONLY_CALLS.has(call.kind) ? -1 : this.#opCount++
     const permit = this.#effectOf(call, index)
     if (index !== this.#crashIndex) return permit
@@ -161,10 +161,10 @@ export class DiskFaults {
 
   #effectOf(call: DiskCall, index: number): FaultEffect {
     let sizeBytes = call.sizeBytes ?? 0
-    const recording = this.#record && index >= 0
+    const recording = this.#recordsOps && index >= 0
     if (!recording && this.#faults.length === 0) return { sizeBytes, until: undefined, dies: false }
     const { kind, path, to = '' } = call
-    const op: DiskOp = { index, kind, path, to, sizeBytes, site: this.#record ? callSite() : '' }
+    const op: DiskOp = { index, kind, path, to, sizeBytes, site: this.#recordsOps ? callSite() : '' }
     if (recording) this.ops.push(op)
     let until: FaultEffect['until']
     let skipsSync = true
@@ -180,7 +180,7 @@ export class DiskFaults {
     return { sizeBytes, until, skipsSync, dies: false }
   }
 
-  #check(): void {
+  #throwIfCrashed(): void {
     if (this.#crashed !== undefined) throw new CrashError(this.#crashed)
   }
 

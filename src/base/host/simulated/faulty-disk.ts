@@ -157,7 +157,8 @@ export class FaultyDisk implements Disk {
    * @param random removes each page with a probability of one half. Default: all pages are removed.
    */
   dropClean(random?: Random): void {
-    for (const node of this.#unsynced.files) this.#drop(node, () => !random || randomBelow(random, 2) === 0)
+    for (const node of this.#unsynced.files)
+      this.#dropCleanPages(node, () => !random || randomBelow(random, 2) === 0)
   }
 
   /** Flips the bits of `xor` in one byte, in the page cache and on the device. Not counted as an op. */
@@ -211,7 +212,7 @@ export class FaultyDisk implements Disk {
       path,
       faults: this.#faults,
       unsynced: this.#unsynced,
-      onLost: (node) => this.#options.failedSync === 'reverted' && this.#drop(node, () => true),
+      onLost: (node) => this.#options.failedSync === 'reverted' && this.#dropCleanPages(node, () => true),
       onFalselySynced: () => this.falselySynced.add(path),
     })
   }
@@ -352,7 +353,7 @@ export class FaultyDisk implements Disk {
     return node instanceof FileNode && node.image.isLost(Math.floor(position / PAGE_BYTES))
   }
 
-  #drop(node: FileNode, leaves: () => boolean): void {
+  #dropCleanPages(node: FileNode, leaves: () => boolean): void {
     this.#keepTime(node, () => this.#unsynced.dropClean(node, leaves))
   }
 
@@ -451,7 +452,9 @@ class FaultyFile implements File {
     const { sequence } = this.#unsynced // data written while the call is delayed is not covered
     this.#live.datasyncSync() // throws if the file is closed
     try {
-      await this.#faults.performLater({ kind: 'datasync', path: this.#path }, () => this.#synced(sequence))
+      await this.#faults.performLater({ kind: 'datasync', path: this.#path }, () =>
+        this.#syncSucceeded(sequence),
+      )
     } catch (error) {
       this.#syncFailed(sequence, error)
     }
@@ -461,7 +464,7 @@ class FaultyFile implements File {
     const { sequence } = this.#unsynced
     this.#live.datasyncSync()
     try {
-      this.#faults.perform({ kind: 'datasync', path: this.#path }, () => this.#synced(sequence))
+      this.#faults.perform({ kind: 'datasync', path: this.#path }, () => this.#syncSucceeded(sequence))
     } catch (error) {
       this.#syncFailed(sequence, error)
     }
@@ -469,7 +472,7 @@ class FaultyFile implements File {
 
   truncateSync(sizeBytes: number): void {
     this.#faults.perform({ kind: 'truncate', path: this.#path }, () => {
-      // the kernel fills the rest of the last page with zeros, so it must read that page
+      // Truncating zeroes the rest of the last page, so the kernel must read it. That fails if the page is lost.
       if (sizeBytes % PAGE_BYTES !== 0) checkNotLost(this.#live.node, this.#path, sizeBytes, 1)
       this.#unsynced.watchFile(this.#live.node)
       this.#live.truncateSync(sizeBytes)
@@ -493,7 +496,7 @@ class FaultyFile implements File {
   #write(buffers: readonly Buffer[], position: number, sizeBytes: number): number {
     const bytes = copyOf(buffers).subarray(0, sizeBytes)
     if (bytes.length === 0 && bytesIn(buffers) > 0) throw errnoError('ENOSPC', 'write', this.#path)
-    // the kernel must read pages that are written in part
+    // The kernel must first read a page that is written in part, which fails if the page is lost.
     const end = position + bytes.length
     if (position % PAGE_BYTES !== 0) checkNotLost(this.#live.node, this.#path, position, 1)
     if (end % PAGE_BYTES !== 0) checkNotLost(this.#live.node, this.#path, end, 1)
@@ -503,7 +506,7 @@ class FaultyFile implements File {
     return written
   }
 
-  #synced(sequence: number): void {
+  #syncSucceeded(sequence: number): void {
     if (!this.#unsynced.fileSynced(this.#live.node, sequence)) this.#onFalselySynced()
   }
 

@@ -22,7 +22,7 @@ export interface MemoryDiskOptions {
  * virtual time remains exact.
  */
 export class MemoryDisk implements Disk {
-  /** Can be changed at any time, to fill the disk or to free space. */
+  /** The disk's capacity. A test can change it at any time, to fill the disk or to free space. */
   capacityBytes: number | undefined
   /** Whether another program takes each block as soon as it is free. */
   isFilledExternally = false
@@ -113,7 +113,7 @@ export class MemoryDisk implements Disk {
     }
     target.directory.names.set(target.name, node)
     source.directory.names.delete(source.name)
-    if (target.node instanceof FileNode) this.#nameGone(target.node)
+    if (target.node instanceof FileNode) this.#onNameRemoved(target.node)
   }
 
   unlinkSync(path: string): void {
@@ -121,7 +121,7 @@ export class MemoryDisk implements Disk {
     if (!node) throw errnoError('ENOENT', 'unlink', path)
     if (node instanceof DirectoryNode) throw errnoError('EISDIR', 'unlink', path)
     directory.names.delete(name)
-    this.#nameGone(node)
+    this.#onNameRemoved(node)
   }
 
   async unlink(path: string): Promise<void> {
@@ -183,7 +183,7 @@ export class MemoryDisk implements Disk {
     if (node.nameCount === 0 && node.openCount === 0) this.#pagesUsed -= node.image.pageCount
   }
 
-  #nameGone(node: FileNode): void {
+  #onNameRemoved(node: FileNode): void {
     node.nameCount--
     this.forget(node)
   }
@@ -277,7 +277,7 @@ function checkReplaceable(
   if (there.names.size > 0) throw errnoError('ENOTEMPTY', 'rename', path)
 }
 
-/** `seen` ensures that a file with two names is counted once. */
+/** Counts the pages of all files below a directory. `seen` keeps a hard-linked file from counting twice. */
 function pagesBelow(directory: DirectoryNode, seen: Set<FileNode>): number {
   let pages = 0
   for (const node of directory.names.values()) {

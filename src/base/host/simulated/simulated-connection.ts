@@ -50,8 +50,8 @@ export class SimulatedConnection implements Connection {
   #events: ConnectionEvents | undefined
   #error: Error | undefined
   #timer: Timer | undefined
-  #linger: Timer | undefined
-  #isBreaking = false
+  #lingerTimer: Timer | undefined
+  #isResetPending = false
   #isPaused = false
   #isEnded = false
   #isClosed = false
@@ -90,10 +90,10 @@ export class SimulatedConnection implements Connection {
   write(bytes: Buffer): boolean {
     if (this.#isEnded || !this.#peer) return true
     if (this.#peer.#isClosed) {
-      this.#break()
+      this.#scheduleReset()
       return true
     }
-    for (const piece of this.#link.pieces(bytes)) this.#peer.#take(Buffer.from(piece))
+    for (const piece of this.#link.pieces(bytes)) this.#peer.#enqueuePacket(Buffer.from(piece))
     if (this.bufferedBytes === 0) return true
     this.#mustCallDrained = true
     return false
@@ -114,7 +114,7 @@ export class SimulatedConnection implements Connection {
     this.#sendEnd()
     // incoming data is read and ignored, as in the real connection
     this.pump()
-    if (!this.#isClosed) this.#linger = this.#link.clock.after(LINGER_MS, () => this.destroy())
+    if (!this.#isClosed) this.#lingerTimer = this.#link.clock.after(LINGER_MS, () => this.destroy())
   }
 
   destroy(): void {
@@ -133,10 +133,10 @@ export class SimulatedConnection implements Connection {
     this.#close(errnoError('ECONNRESET', 'read', `${this.remote.host}:${this.remote.port}`))
   }
 
-  /** The other end is closed. This end receives the reset after one round trip, as soon as the path is open. */
-  #break(): void {
-    if (this.#isBreaking) return
-    this.#isBreaking = true
+  /** Called when the other end has closed. This end gets a reset after one round trip, once the path is open. */
+  #scheduleReset(): void {
+    if (this.#isResetPending) return
+    this.#isResetPending = true
     const wayMs = this.#link.arrivalMs() - this.#link.clock.monoMs()
     const report = (): void => {
       if (this.#link.isCut(this.remote.host, this.local.host)) this.#link.clock.after(RETRY_MS, report)
@@ -195,16 +195,16 @@ export class SimulatedConnection implements Connection {
   }
 
   #sendEnd(): void {
-    if (this.#peer) this.#peer.#take(undefined)
+    if (this.#peer) this.#peer.#enqueuePacket(undefined)
   }
 
   #dropUnsent(): void {
     if (this.#peer) this.#peer.#dropFromEnd(this.bufferedBytes)
   }
 
-  #take(bytes: Buffer | undefined): void {
+  #enqueuePacket(bytes: Buffer | undefined): void {
     if (this.#isClosed) return
-    // data is never reordered
+    // A packet never arrives before an earlier one, because TCP does not reorder data.
     const atMs = Math.max(this.#link.arrivalMs(), this.#incoming.at(-1)?.atMs ?? 0)
     this.#incoming.push({ bytes, atMs })
     this.#incomingBytes += bytes?.length ?? 0
@@ -238,7 +238,7 @@ export class SimulatedConnection implements Connection {
     this.#isClosed = true
     this.#error = error
     this.#timer?.cancel()
-    this.#linger?.cancel()
+    this.#lingerTimer?.cancel()
     this.#incoming.length = 0
     this.#incomingBytes = 0
     this.#link.closed(this)

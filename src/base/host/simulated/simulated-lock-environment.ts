@@ -7,7 +7,7 @@ import type { LockOwner, OwnerInfo } from '../lock/lock-owner.ts'
 
 /** A process that shares a disk with others. */
 export interface SimulatedProcess {
-  /** Processes on the same machine can see each other. */
+  /** Name of the simulated machine. Processes on the same machine can see each other. */
   readonly machine: string
   readonly pid: number
 }

@@ -14,7 +14,7 @@ export interface SimulatedNetworkOptions {
   readonly slowShare?: number
   /** Share of writes that are split at up to two places, from 0 to 1. Default: 0.3. */
   readonly cutShare?: number
-  /** Bytes in transit in one direction from which on the kernel takes no more. Default: 256 KiB. */
+  /** Size of the simulated kernel buffers per direction. Writes beyond it are queued. Default: 256 KiB. */
   readonly bufferBytesMax?: number
 }
 
@@ -58,8 +58,8 @@ export class SimulatedNetwork {
   readonly #options: Required<SimulatedNetworkOptions>
   readonly #listeners = new Map<string, Acceptor>()
   readonly #connections = new Set<SimulatedConnection>()
-  readonly #cuts = new Set<string>()
-  readonly #refusing = new Set<string>()
+  readonly #interruptedPaths = new Set<string>()
+  readonly #refusingHosts = new Set<string>()
   readonly #link: NetworkLink
   #portNext = FREE_PORT_MIN
 
@@ -88,7 +88,7 @@ export class SimulatedNetwork {
 
   /** Interrupts the path from one host to another. The opposite direction stays open. */
   cut(from: string, to: string): void {
-    this.#cuts.add(pathName(from, to))
+    this.#interruptedPaths.add(pathName(from, to))
   }
 
   /** Interrupts both directions between two hosts. */
@@ -99,20 +99,20 @@ export class SimulatedNetwork {
 
   /** Restores both directions between two hosts and delivers the delayed data. */
   heal(one: string, other: string): void {
-    this.#cuts.delete(pathName(one, other))
-    this.#cuts.delete(pathName(other, one))
+    this.#interruptedPaths.delete(pathName(one, other))
+    this.#interruptedPaths.delete(pathName(other, one))
     for (const connection of this.#connections) connection.pump()
   }
 
   healAll(): void {
-    this.#cuts.clear()
+    this.#interruptedPaths.clear()
     for (const connection of this.#connections) connection.pump()
   }
 
   /** Whether the host refuses new connections as if no process listened. */
   refuse(address: string, isRefusing: boolean): void {
-    if (isRefusing) this.#refusing.add(address)
-    else this.#refusing.delete(address)
+    if (isRefusing) this.#refusingHosts.add(address)
+    else this.#refusingHosts.delete(address)
   }
 
   /** Resets all connections between two hosts now, after a random number of bytes in each direction. */
@@ -202,7 +202,7 @@ export class SimulatedNetwork {
   }
 
   #acceptorAt(host: string, port: number): Acceptor | undefined {
-    return this.#refusing.has(host) ? undefined : this.#listeners.get(listenerName(host, port))
+    return this.#refusingHosts.has(host) ? undefined : this.#listeners.get(listenerName(host, port))
   }
 
   /**
@@ -233,7 +233,7 @@ export class SimulatedNetwork {
   }
 
   #isCut(from: string, to: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has(pathName(from, to))
+    return this.#interruptedPaths.size > 0 && this.#interruptedPaths.has(pathName(from, to))
   }
 
   #pieces(bytes: Buffer): Buffer[] {

@@ -53,8 +53,7 @@ export class UnsyncedChanges {
   readonly #spoils: boolean
 
   /**
-   * @param spoils whether pages that the device did not have before a failed sync are lost even if
-   *   they are written again
+   * @param spoils whether to imitate ext4: new pages whose first sync has failed stay lost even if they are rewritten
    */
   constructor(spoils: boolean) {
     this.#spoils = spoils
@@ -103,8 +102,8 @@ export class UnsyncedChanges {
   }
 
   /**
-   * Makes the changes of the file before `sequence` durable.
-   * @returns false if some of the data was lost unnoticed because its pages are spoiled
+   * Makes the file's changes before `sequence` durable.
+   * @returns false if data was silently lost, because an earlier failed sync has made its pages unwritable
    */
   fileSynced(node: FileNode, sequence: number): boolean {
     const { durable, spoiled } = this.watchFile(node)
@@ -290,12 +289,12 @@ export class UnsyncedChanges {
   }
 }
 
-/** Clears the spoiled pages after a truncation point: later writes there get new blocks. */
+/** Makes the pages after a truncation point writable again after a failed sync: later writes get new blocks. */
 function freeBlocks(spoiled: Set<number>, sizeBytes: number): void {
   for (const page of spoiled) if (page * PAGE_BYTES >= sizeBytes) spoiled.delete(page)
 }
 
-/** Applies a change. Data for spoiled pages is not written. */
+/** Applies a change to a file image. Skips the `spoiled` pages, which a failed sync has made unwritable. */
 function apply(image: PageImage, change: FileChange, spoiled: ReadonlySet<number>): void {
   if (!('bytes' in change)) {
     image.truncate(change.sizeBytes)
@@ -311,7 +310,7 @@ function apply(image: PageImage, change: FileChange, spoiled: ReadonlySet<number
     const end = Math.min(position + bytes.length, (page + 1) * PAGE_BYTES)
     if (!spoiled.has(page)) image.write(bytes.subarray(from - position, end - position), from)
   }
-  // A write to spoiled pages still changes the file's size.
+  // A write still changes the file's size if a failed sync has made its pages unwritable.
   image.truncate(Math.max(image.sizeBytes, position + bytes.length))
 }
 

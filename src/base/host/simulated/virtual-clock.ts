@@ -17,8 +17,8 @@ export class VirtualClock implements Clock {
   #sleptMs = 0
   readonly #timers = new TimerQueue()
   readonly #zoneOffsetMs: number
-  #turnEnd: (() => void)[] = []
-  #driven = false
+  #endOfTurnCallbacks: (() => void)[] = []
+  #isAdvancing = false
 
   /**
    * @param startMs initial time of the wall clock
@@ -48,7 +48,7 @@ export class VirtualClock implements Clock {
   }
 
   endOfTurn(callback: () => void): void {
-    this.#turnEnd.push(callback)
+    this.#endOfTurnCallbacks.push(callback)
   }
 
   localTime(epochMs: number): LocalTime {
@@ -133,8 +133,8 @@ export class VirtualClock implements Clock {
 
   /** Completes pending work, then advances from timer to timer up to `endMs`, or until `done()` is true. */
   async #drive(endMs: number, done: () => boolean): Promise<void> {
-    assert(!this.#driven, 'the virtual clock is already being advanced')
-    this.#driven = true
+    assert(!this.#isAdvancing, 'the virtual clock is already being advanced')
+    this.#isAdvancing = true
     try {
       await microtasks()
       await this.#endTurns()
@@ -149,20 +149,20 @@ export class VirtualClock implements Clock {
           await this.afterPromises()
           fire = this.#timers.takeDueCallback(instantMs, sequence)
         }
-        if (this.#turnEnd.length > 0) await this.#endTurns()
+        if (this.#endOfTurnCallbacks.length > 0) await this.#endTurns()
       }
     } finally {
-      this.#driven = false
+      this.#isAdvancing = false
     }
   }
 
   /** Runs end-of-turn callbacks, and those that they add, until none are left. */
   async #endTurns(): Promise<void> {
-    for (let turn = 0; this.#turnEnd.length > 0; turn++) {
+    for (let turn = 0; this.#endOfTurnCallbacks.length > 0; turn++) {
       if (turn === TURNS_MAX) {
         throw new Error(`the virtual clock still has work after ${TURNS_MAX} turns at the same time`)
       }
-      for (let left = this.#turnEnd.length; left > 0; left--) this.#turnEnd.shift()?.()
+      for (let left = this.#endOfTurnCallbacks.length; left > 0; left--) this.#endOfTurnCallbacks.shift()?.()
       await this.afterPromises()
     }
   }

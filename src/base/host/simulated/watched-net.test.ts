@@ -21,7 +21,7 @@ describe('WatchedNet', () => {
     )
     const connection = await net.connect(listener.endpoint, 1000)
     await until(() => accepted.length === 1)
-    assert.deepEqual([net.inFlightBytes, net.outsideBytes, net.connecting], [0, 0, 0])
+    assert.deepEqual([net.inFlightBytes, net.outsideBytes, net.pendingConnectCount], [0, 0, 0])
     connection.write(Buffer.alloc(10))
     assert.equal(net.inFlightBytes, 10)
     let bytes = 0

@@ -11,7 +11,7 @@ export class WatchedNet implements Net {
   outsideBytes = 0
   /** Bytes in transit between users of this network. */
   inFlightBytes = 0
-  connecting = 0
+  pendingConnectCount = 0
   readonly #net: Net
   /** Open connections by local and remote address. */
   readonly #open = new Map<string, WatchedConnection>()
@@ -48,11 +48,11 @@ export class WatchedNet implements Net {
       listen: (at, onConnection, use) =>
         net.listen(at, (connection) => onConnection(this.#watch(connection)), use),
       connect: async (to, timeoutMs, signal) => {
-        this.connecting++
+        this.pendingConnectCount++
         try {
           return this.#watch(await net.connect(to, timeoutMs, signal))
         } finally {
-          this.connecting--
+          this.pendingConnectCount--
           this.activity++
         }
       },
@@ -96,12 +96,12 @@ class WatchedConnection implements Connection {
     this.#connection.start({
       data: (chunk) => {
         this.#net.activity++
-        this.#expect(-Math.min(chunk.length, this.#unreadBytes))
+        this.#addUnreadBytes(-Math.min(chunk.length, this.#unreadBytes))
         events.data(chunk)
       },
       drained: () => events.drained(),
       closed: (error) => {
-        this.#expect(-this.#unreadBytes)
+        this.#addUnreadBytes(-this.#unreadBytes)
         this.#net.forget(this)
         events.closed(error)
       },
@@ -111,7 +111,7 @@ class WatchedConnection implements Connection {
   write(bytes: Buffer): boolean {
     this.#net.activity++
     const peer = this.#net.peerOf(this)
-    if (peer) peer.#expect(bytes.length)
+    if (peer) peer.#addUnreadBytes(bytes.length)
     else this.#net.outsideBytes += bytes.length
     return this.#connection.write(bytes)
   }
@@ -134,7 +134,7 @@ class WatchedConnection implements Connection {
     this.#connection.destroy()
   }
 
-  #expect(bytes: number): void {
+  #addUnreadBytes(bytes: number): void {
     this.#unreadBytes += bytes
     this.#net.inFlightBytes += bytes
   }

@@ -16,9 +16,9 @@ export class FailingUnit {
   isFailing = false
   /** The first page whose cached read has failed although the device can read it. */
   #firstFailedPage: number | undefined
-  /** End of the smallest aligned block with all such failed pages. A brief device outage does not move it far. */
+  /** Likely end of the failing cache unit (folio): of the smallest aligned block with all failed, intact pages. */
   #likelyEnd = 0
-  /** Aligned block that starts at a failed but intact page. The unit covers all of it until a lost page is found. */
+  /** Aligned range from a failed, intact page on. Assumed to be in the failing folio until a lost page is found. */
   #block = { start: 0, bytes: 0 }
 
   recordSuccess(): void {
@@ -43,14 +43,14 @@ export class FailingUnit {
     while (page % this.#block.bytes !== 0) this.#block.bytes /= 2
   }
 
-  /** Records a lost page. The failing unit may end with the smallest aligned block that contains it. */
+  /** Records a lost page, which shrinks the range that is assumed to be in the failing cache unit (folio). */
   recordLostPage(page: number): void {
     while (page < this.#block.start + this.#block.bytes / 2) this.#block.bytes /= 2
   }
 
   /**
-   * Whether a page read from the device can be used without asking the page cache. After a failed sync, only the cache
-   * has appended data, and the device's page ends early or with zeros. A failed mid-page change is not detected.
+   * Whether a page read from the device is as current as the page cache's. After a failed sync, only the cache has
+   * appended data, which shows as a short or zero-ended page on the device. A lost mid-page change is not detected.
    */
   isCurrent(page: number, onDevice: Buffer): boolean {
     return (page < this.#likelyEnd && this.#isInBlock(page)) || (onDevice[PAGE_BYTES - 1] ?? 0) !== 0

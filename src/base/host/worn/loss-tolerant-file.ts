@@ -118,7 +118,7 @@ export class LossTolerantFile implements File {
     const page = pageOf(position)
     if (this.#lost.isKnownLost(this.#path, page)) {
       unit.recordLostPage(page)
-      return this.#zeros(target, position)
+      return this.#fillWithZeros(target, position)
     }
     let onDevice = unit.isFailing ? yield* this.#readDevice(page) : undefined
     if (onDevice && unit.isCurrent(page, onDevice)) return onDevice.subarray(position - page).copy(target)
@@ -131,11 +131,11 @@ export class LossTolerantFile implements File {
       onDevice ??= yield* this.#readDevice(page)
       unit.recordFailure(page, onDevice !== undefined)
       if (!onDevice && !(yield* this.#isLost(page))) throw error
-      return onDevice?.subarray(position - page).copy(target) ?? this.#zeros(target, position)
+      return onDevice?.subarray(position - page).copy(target) ?? this.#fillWithZeros(target, position)
     }
   }
 
-  #zeros(target: Buffer, position: number): number {
+  #fillWithZeros(target: Buffer, position: number): number {
     const bytes = Math.min(target.length, Math.max(this.#file.sizeSync() - position, 0))
     target.fill(0, 0, bytes)
     return bytes
@@ -151,7 +151,7 @@ export class LossTolerantFile implements File {
     this.#rewriteLostPages(lost)
   }
 
-  /** Pages that may have failed a partial write of `edge`: itself, or else its cache unit. Cached pages are kept. */
+  /** Returns the pages that can have failed a partial write of page `edge`: itself, or its folio's uncached pages. */
   *#suspectPages(edge: number): IoSteps<number[]> {
     if (!(yield* this.#readDevice(edge))) return (yield* this.#isCached(edge)) ? [] : [edge]
     const pages: number[] = []
@@ -216,7 +216,7 @@ function endOf(buffers: readonly Buffer[], position: number): number {
   return buffers.reduce((end, { length }) => end + length, position)
 }
 
-/** The pages that a change with these ends covers only in part. The kernel must read them first. */
+/** Returns the pages that a write with these boundaries covers only in part. The kernel must read them first. */
 function partialPagesOf(...ends: number[]): number[] {
   return [...new Set(ends.filter((at) => at % PAGE_BYTES !== 0).map(pageOf))]
 }

@@ -9,7 +9,7 @@ const LOG_LINES_MAX = 1000
 interface PendingCheck {
   readonly path: string
   readonly page: number
-  /** Whether the page was written in the meantime, which makes the result invalid. */
+  /** Whether the page was written during its check, which makes the check's result invalid. */
   isStale: boolean
   isLost: Promise<boolean>
 }
@@ -26,7 +26,7 @@ export class LostPages {
   readonly #pendingChecks = new Set<PendingCheck>()
   /** Recently opened files, oldest first, for testing whether the device works. */
   readonly #opened = new Set<string>()
-  #count = 0
+  #lostCount = 0
 
   constructor(disk: Pick<Disk, 'isLost' | 'isLostSync'>, log: Logger) {
     this.#disk = disk
@@ -115,7 +115,7 @@ export class LostPages {
     this.#lostByPath.set(path, pages)
     if (pages.has(page)) return
     pages.add(page)
-    if (++this.#count > LOG_LINES_MAX) return
+    if (++this.#lostCount > LOG_LINES_MAX) return
     this.#log.error(
       { path, position: page * PAGE_BYTES, bytes: PAGE_BYTES },
       'the disk has lost a part of a file; all other data is still served',

@@ -29,7 +29,7 @@ export interface AbandonedParts {
   readonly views: QueueViews
 }
 
-/** The signature of `Deletions.deleteTopicSafely`. */
+/** Deletes a topic, unless `isStillWanted` cancels that after the Raft commit. Returns undefined if already done. */
 type DeleteTopic = (topic: string, isStillWanted: () => boolean) => Promise<void> | undefined
 
 /**
@@ -62,7 +62,7 @@ export class AbandonedTopics {
   }
 
   /**
-   * Deletes a topic, unless it is used again before a Raft group has committed the deletion.
+   * Deletes an abandoned topic, unless it is used again before a Raft group has committed the deletion.
    * @returns undefined if it is done already
    */
   delete(name: string): Promise<void> | undefined {

@@ -4,7 +4,7 @@ import { formerIdsOf } from '../../../protocol/message/import-mark.ts'
 import { COPIED_FROM } from '../../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
-import { ownOffsetOf, RecordScan } from '../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../protocol/message/record-scan.ts'
 import { dlqTopicOf, retryTopicOf } from '../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../../broker.ts'
@@ -12,8 +12,8 @@ import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { QueueView } from '../../topics/view/queue-view.ts'
 import { ReportSlices } from './report-page.ts'
 
-/** Limit of open (not yet redriven) dead letters tracked in memory. Beyond it, their count is reported as unknown. */
-const OPEN_MAX = 500_000
+/** Most dead letters that are tracked as not yet redriven. Beyond this, their count is reported as unknown. */
+const NOT_REDRIVEN_MAX = 500_000
 
 /** How long a report waits for the search for redriven copies. The search then continues in the background. */
 const WAIT_MS = 200
@@ -28,7 +28,7 @@ interface GroupDeadLetters {
   sweptStarts: number
   /** Whether a search for redriven copies has gone through all the group's dead letters once. */
   isSearched: boolean
-  /** The value of `#importCount` when the search last started from the first dead letter. */
+  /** Number of imports seen when the search for redriven copies last restarted. A later import restarts it. */
   importCount: number
   /** The running search for redriven copies, if any. */
   search: Promise<void> | undefined
@@ -48,8 +48,8 @@ export class DeadLetterCounts {
   readonly #broker: Broker
   readonly #letters = new WeakMap<Topic, GroupDeadLetters>()
   /** The dead letters that have not been redriven, by log offset. */
-  readonly #open = new Map<number, OpenLetter>()
-  /** Number of imports with redriven copies. Those lack this log's offsets, so each import forces a new search. */
+  readonly #notRedriven = new Map<number, OpenLetter>()
+  /** Number of imports that brought redriven copies. Those lack this log's offsets, so each forces a new search. */
   #importCount = 0
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
@@ -92,13 +92,13 @@ export class DeadLetterCounts {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)
     }
-    // Unchecked letters count as open, except during the first search: only old ones are likely to be redriven.
+    // Count unchecked dead letters as not redriven, but only after the first search, as new ones rarely are.
     const unchecked = this.#uncheckedOf(letters)
-    const isKnown = unchecked === 0 || (letters.isSearched && this.#open.size < OPEN_MAX)
+    const isKnown = unchecked === 0 || (letters.isSearched && this.#notRedriven.size < NOT_REDRIVEN_MAX)
     return { all, open: isKnown ? Math.min(letters.open + unchecked, all) : undefined }
   }
 
-  /** Whether the letters are local. The key index omits carried records, and bucket reads cost several requests. */
+  /** Whether to search for redriven copies. Not for carried records (not indexed) or those in the bucket (costly). */
   #canSearch(topic: Topic, view: QueueView): boolean {
     const checkedEnd = this.#letters.get(topic)?.ends.get(view.queue.queueId) ?? 0
     return view.isLocal(view.start) && !view.isRemote(Math.max(checkedEnd, view.start))
@@ -136,7 +136,11 @@ export class DeadLetterCounts {
       for (const { end, queue, start } of this.#viewsOf(letters.topic)) {
         const { queueId } = queue
         let offset = Math.max(letters.ends.get(queueId) ?? 0, start)
-        for (; offset < end && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
+        for (
+          ;
+          offset < end && !letters.topic.isDeleted && this.#notRedriven.size < NOT_REDRIVEN_MAX;
+          offset++
+        ) {
           if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
           const entry = await store.search.entry(queue, offset)
           if (entry) await this.#checkForRedrivenCopy(group, { letters, queue, offset }, entry.physicalOffset)
@@ -155,8 +159,8 @@ export class DeadLetterCounts {
   async #sweep(asked: GroupDeadLetters, slices: ReportSlices): Promise<void> {
     const { views } = this.#broker
     const starts = sumOfStartOffsets(this.#viewsOf(asked.topic))
-    if (starts === asked.sweptStarts && this.#open.size < OPEN_MAX) return
-    for (const [physicalOffset, { letters, offset, queue }] of this.#open) {
+    if (starts === asked.sweptStarts && this.#notRedriven.size < NOT_REDRIVEN_MAX) return
+    for (const [physicalOffset, { letters, offset, queue }] of this.#notRedriven) {
       if (slices.isDue()) await slices.pause()
       if (letters.topic.isDeleted || offset < views.of(queue, 'log').start)
         this.#removeOpenLetter(physicalOffset)
@@ -166,9 +170,9 @@ export class DeadLetterCounts {
 
   async #checkForRedrivenCopy(group: string, letter: OpenLetter, physicalOffset: number): Promise<void> {
     const { messages, retryOwners, store, topics } = this.#broker
-    // Count the dead letter as open first, so that a redriven copy that arrives during the search closes it.
-    if (!this.#open.has(physicalOffset)) letter.letters.open++
-    this.#open.set(physicalOffset, letter)
+    // Count the dead letter as not redriven first, so that a copy that arrives during the search corrects the count.
+    if (!this.#notRedriven.has(physicalOffset)) letter.letters.open++
+    this.#notRedriven.set(physicalOffset, letter)
     const record = await store.search.recordAt(physicalOffset)
     const properties = record && this.#propertiesOf(record)
     const key = properties?.optionalText(PropertyName.UNIQ_KEY)
@@ -201,15 +205,15 @@ export class DeadLetterCounts {
   /** Parses a record's properties. The result is valid until the next call. */
   #propertiesOf(bytes: Buffer): PropertyScan | undefined {
     const record = this.#record
-    if (record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
+    if (record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes)) !== 'message') return undefined
     this.#properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     return this.#properties
   }
 
   #removeOpenLetter(physicalOffset: number): void {
-    const letters = this.#open.get(physicalOffset)?.letters
+    const letters = this.#notRedriven.get(physicalOffset)?.letters
     if (letters) letters.open--
-    this.#open.delete(physicalOffset)
+    this.#notRedriven.delete(physicalOffset)
   }
 }
 

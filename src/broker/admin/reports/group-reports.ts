@@ -26,7 +26,7 @@ import { DeadLetterCounts } from './dead-letter-counts.ts'
 import { type ReportPage, ReportSlices, reportPage, roundedRate } from './report-page.ts'
 import { StoreTimeCache } from './stored-times.ts'
 
-const UNSUBSCRIBED_MAX = 20
+const UNSUBSCRIBED_TOPICS_MAX = 20
 
 interface GroupsRequest {
   /** The consumer group to report on. Undefined: all groups. */
@@ -54,7 +54,7 @@ export class GroupReports {
   static readonly #byBroker = new WeakMap<Broker, GroupReports>()
   readonly #parts: Omit<GroupReportParts, 'request'>
 
-  /** Returns the broker's only instance. There is one, as the sender reports redriven copies to one listener. */
+  /** Returns the broker's single instance. There must be only one, as only one listener learns of redriven messages. */
   static of(broker: Broker): GroupReports {
     const reports = GroupReports.#byBroker.get(broker) ?? new GroupReports(broker)
     GroupReports.#byBroker.set(broker, reports)
@@ -188,7 +188,7 @@ class GroupReportBuilder {
       if (!topic) continue
       backlogs.push(await this.#backlogIn(topic))
       if (topic.isRetry) continue
-      // A version 1 retry topic name can also be the retry topic of another group.
+      // A pop retry topic with a version 1 name (`%RETRY%group_topic`) can also belong to another group.
       for (const retry of retryOwners.popRetryTopicsOf(group, name))
         if (topics.get(retry) && (!groups.get(groupOfTopic(retry) ?? '') || inFlight.hasPopped(group, name)))
           names.add(retry)
@@ -196,7 +196,7 @@ class GroupReportBuilder {
     return backlogs
   }
 
-  /** Finds backlog in topics that only this group has offsets in but no member subscribes to, e.g. after a rescue. */
+  /** Finds backlog in topics that no member subscribes to, but in which this group alone has offsets. */
   async #unsubscribedBacklogs(subscribed: ReadonlySet<string>): Promise<TopicBacklog[] | undefined> {
     const { broker, request } = this.#parts
     const group = this.#config.groupName
@@ -207,7 +207,7 @@ class GroupReportBuilder {
       const topic = subscribed.has(name) || !this.#isVisible(name) ? undefined : broker.topics.get(name)
       if (!topic || topic.isRetry || broker.offsets.groupsOf(name).length > 1) continue
       const backlog = await this.#plainLagIn(topic)
-      if (backlog.lag && backlogs.push(backlog) === UNSUBSCRIBED_MAX) break
+      if (backlog.lag && backlogs.push(backlog) === UNSUBSCRIBED_TOPICS_MAX) break
     }
     return backlogs.length > 0 ? backlogs : undefined
   }
@@ -298,7 +298,7 @@ class GroupReportBuilder {
     return backlog
   }
 
-  /** Sets the age and stall time of a backlog. @returns undefined if no read was needed */
+  /** Sets a backlog's age and how long it has been stalled. @returns undefined if no disk read was needed */
   #addAges(
     place: GroupQueue,
     backlog: Backlog,

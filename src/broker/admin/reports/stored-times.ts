@@ -24,7 +24,7 @@ export class StoreTimeCache<Owner extends object> {
   }
 
   /**
-   * Reads a message's store time. To avoid slow reads, a non-local record gets that of the log's oldest message.
+   * Reads a message's store time. One outside the local log gets the log's oldest time, to avoid a slow read.
    * @returns undefined if the queue has no such message
    */
   async read(owner: Owner, queue: ConsumeQueue, offset: number): Promise<number | undefined> {

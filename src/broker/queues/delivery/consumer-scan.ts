@@ -5,9 +5,9 @@ import type { QueueCursor } from './queue-cursor.ts'
 export class ConsumerScan {
   readonly #cursor: QueueCursor
   #position = 0
-  /** Ids below the position that must be examined again. Other consumers may have taken them since. */
+  /** Message ids that this consumer has passed but must examine again. Other consumers may have taken them since. */
   readonly #idsToRevisit = new IdBits()
-  /** By id: the message group hash that was passed to `revisit`, if any. */
+  /** The message group hash of each message id that must be examined again, if it has a group. */
   readonly #groups = new Map<number, number>()
 
   constructor(cursor: QueueCursor) {
@@ -27,7 +27,7 @@ export class ConsumerScan {
     if (group > 0) this.#groups.set(id, group)
   }
 
-  /** Moves past the next id. @returns the message group hash that `revisit` got with it, or 0 */
+  /** Moves past the next message id. @returns its message group hash if it was queued to be examined again, else 0 */
   advancePast(id: number): number {
     if (!this.#idsToRevisit.delete(id)) {
       this.#position = id + 1

@@ -42,7 +42,7 @@ export class Consumers {
     return this.#suspended !== undefined
   }
 
-  /** The consumer whose `groupOf` assigns message groups for all. Undefined in single-consumer mode. */
+  /** The consumer that computes each message's group (as in JMS) for all. Undefined in single-consumer mode. */
   get groupingConsumer(): Receiver | undefined {
     return this.#active ? undefined : this.#groupingConsumer
   }

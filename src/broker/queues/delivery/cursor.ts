@@ -52,7 +52,7 @@ export class Cursor<List extends IdList = IdList> {
     return this.#prefetchedRanges[this.#prefetchedAt] as number
   }
 
-  /** The number of ids from `head` on that one read should cover, for up to `wanted` messages. */
+  /** The id span from the first ready message that one store read should cover, to get up to `wanted` messages. */
   readSpanOf(wanted: number): number {
     if (this.#released.length > 0) return 1
     const ahead = this.#prefetchedRanges

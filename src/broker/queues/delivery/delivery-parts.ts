@@ -8,7 +8,7 @@ import type { QueueState } from '../model/queue-state.ts'
 import type { MessageSource } from './message-source.ts'
 import type { ReadyQueues } from './ready-queues.ts'
 
-/** The services that the dispatchers of all queues share. Here, `deadLetter` never throws. */
+/** The services that the dispatchers of all queues share. Unlike a `QueueOwner`'s, its `deadLetter` never throws. */
 export interface DeliveryParts extends QueueOwner {
   readonly state: QueueState
   readonly journal: JournalWriter

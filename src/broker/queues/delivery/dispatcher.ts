@@ -35,7 +35,7 @@ export class Dispatcher {
   #deliveredCount = 0
   #higherPriorityStreak = 0
   #requeueCount = 0
-  /** Whether consumers were waiting when the ready messages arrived. If so, those cannot expire while committing. */
+  /** Whether consumers were idle when the ready messages arrived. If so, the first delivery ignores their TTL. */
   #wereConsumersWaiting = false
 
   constructor(parts: DeliveryParts, queue: Queue) {
@@ -71,7 +71,7 @@ export class Dispatcher {
     return this.#deliveredCount > 0
   }
 
-  /** Whether the dispatcher can be dropped, because it has no state that the message lists lack. */
+  /** Whether the dispatcher can be dropped, because all its state is also in the queue's message lists. */
   get mayClose(): boolean {
     const isInRatio =
       this.#higherPriorityStreak > 0 && Number.isFinite(this.#parts.rulesOf(this.queue).overtakesMax)
@@ -116,7 +116,7 @@ export class Dispatcher {
     return true
   }
 
-  /** Calls back once when the queue has no message for the receiver. See `Subscription.whenDrained`. */
+  /** Calls back once when the queue has no message left for the receiver. */
   whenDrained(receiver: Receiver, callback: () => void): void {
     if (!this.consumers.has(receiver) && !this.browsers?.has(receiver)) return
     this.#drainCallbacks ??= new Map()
@@ -311,7 +311,7 @@ export class Dispatcher {
   #select(cursor: QueueCursor, next: Receiver, message: QueueMessage): void {
     const group = this.consumers.groupingConsumer?.groupOf?.(message) ?? 0
     if (!this.#selection && (group !== 0 || next.accepts)) {
-      // Start over in the next step, because a `Selection` reads requeued messages at their original place.
+      // Start over in the next step: with selectors or message groups, requeued messages return to their old place.
       this.#selection = new Selection(this.consumers)
       return
     }
@@ -402,7 +402,7 @@ export class Dispatcher {
     return true
   }
 
-  /** Reads a message. @returns instead the result for `step`: false if it is still loading, true if it is lost */
+  /** Reads a message, or returns whether progress was made without one: false if it is loading, true if it is lost. */
   #read(cursor: QueueCursor, id: number, wanted: number): QueueMessage | boolean {
     const message = this.#parts.source.read(this.queue, id, cursor, wanted)
     if (message === 'later') return false

@@ -12,7 +12,7 @@ import { MessageSource } from './message-source.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 import { ReadyQueues } from './ready-queues.ts'
 
-/** A dispatcher outlives its last client by this time, so that repeated single gets reuse its delivery marks. */
+/** A dispatcher outlives its last client by this time, so that polling with single gets need not set it up again. */
 const LINGER_MS = 1000
 
 const BLOCKED_RETRY_MS = 100
@@ -140,7 +140,7 @@ export class Dispatchers {
     for (const taker of dispatcher?.getRequests.splice(0) ?? []) taker.empty()
   }
 
-  /** Advances the delivery marks of the lists in the open journal entry. @returns a callback for when it is stored */
+  /** Journals how far each changed list may be delivered. @returns a callback for when the entry is stored */
   sealing(): () => void {
     const { readyQueues, edits } = this.#parts
     const edited = edits.changedLists
@@ -207,7 +207,7 @@ export class Dispatchers {
     dispatcher.notifyDrained()
     if (steps < stepsMax && !queue.isDeleted && !dispatcher.hasReaders && !dispatcher.browsers?.size) {
       this.#closeIfIdle(dispatcher, nowMs)
-      // Unacknowledged messages count as use, so the idle time starts only after the last acknowledgement.
+      // Unacknowledged messages keep the queue in use, so its idle time starts only after the last acknowledgement.
       if (dispatcher.hasUnackedDeliveries && this.#parts.rulesOf(queue).isUsedWhileHeld)
         this.#lastUsedMs.delete(queue)
       else this.#deleteIfUnused(queue, nowMs)

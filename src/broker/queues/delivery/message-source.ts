@@ -38,28 +38,28 @@ class LoadLane {
 /** Reads messages for queues. If a message is not in memory, it is loaded and the queue is woken afterwards. */
 export class MessageSource {
   readonly #parts: MessageSourceParts
-  readonly #window: MessageLookup
+  readonly #lookup: MessageLookup
   readonly #messages: ConsumeQueue
   readonly #local = new LoadLane()
   readonly #remote = new LoadLane()
-  /** The next message id and the time when this `EngineRun` began. */
+  /** The next message id and the time at which the queue engine began to serve. */
   readonly #runStart: { readonly id: number; readonly atMs: number }
 
   constructor(parts: MessageSourceParts, messages: ConsumeQueue) {
     this.#parts = parts
     this.#messages = messages
-    this.#window = new MessageLookup(parts.store, messages)
+    this.#lookup = new MessageLookup(parts.store, messages)
     this.#runStart = { id: messages.nextOffset, atMs: parts.nowMs() }
   }
 
   /** Size of the last message that was read. */
   get lastBytes(): number {
-    return this.#window.message.bodyBytes
+    return this.#lookup.message.bodyBytes
   }
 
   /** Discards the buffered records. Call it when other code may have used the store. */
   forget(): void {
-    this.#window.forget()
+    this.#lookup.forget()
   }
 
   /**
@@ -67,7 +67,7 @@ export class MessageSource {
    * @param cursor the cursor that has the message ready. If given, up to `wanted` of its messages are read ahead
    */
   read(queue: Queue, id: number, cursor?: QueueCursor, wanted = 1): QueueMessage | 'lost' | 'later' {
-    const window = this.#window
+    const window = this.#lookup
     try {
       const result = window.read(
         id,
@@ -90,7 +90,7 @@ export class MessageSource {
     this.#remote.wakeParked(this.#parts.readyQueues)
   }
 
-  /** Caps a store time from an earlier run, whose clock may have been ahead. It would block expiry of the list. */
+  /** Caps a store time from before the takeover. That clock may have been ahead, which would block expiry. */
   #withCappedStoreTime(message: QueueMessage): QueueMessage {
     if (message.id < this.#runStart.id) message.storedMs = Math.min(message.storedMs, this.#runStart.atMs)
     return message
@@ -99,7 +99,7 @@ export class MessageSource {
   async #load(queue: Queue, lane: LoadLane): Promise<void> {
     lane.loading.add(queue)
     try {
-      await this.#window.load()
+      await this.#lookup.load()
       this.#parts.readyQueues.wake(queue)
     } catch (error) {
       // Keep the queue in `loading` for a while, or each publish would wake it and cause another bucket request.

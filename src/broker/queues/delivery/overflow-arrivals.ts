@@ -5,8 +5,8 @@ import type { QueueRules } from '../model/queue-rules.ts'
 const COUNT_MAX = 256
 
 /**
- * Tracks new messages that exceed a priority queue's limits, so that the limits apply after each one, as in RabbitMQ.
- * Otherwise, which messages are dropped would depend on which ones share a commit.
+ * Tracks new messages that exceed a priority queue's length limits, so that overflow is handled after each one, as in
+ * RabbitMQ. Otherwise, which messages are dropped would depend on which ones are committed together.
  */
 export class OverflowArrivals {
   #all: { readonly id: number; readonly bytes: number }[] = []

@@ -8,10 +8,10 @@ import { type Receiver, redeliveriesOf } from '../model/receiver.ts'
 import { Cursor, PREFETCHED_RANGES, SKIPPED_MAX } from './cursor.ts'
 import { RequeuedMessages, type RequeuePlace } from './requeued.ts'
 
-/** How many messages the delivery mark runs ahead. A crash flags them as redelivered, so it grows only on demand. */
+/** How many messages are journaled in advance as possibly delivered. A crash flags them all as redelivered. */
 const [LEAD_MIN, LEAD_MAX] = [32, 8192]
 
-/** The cursor of one message list of a queue, with the size of its ready messages and its delivery mark. */
+/** The delivery state of one message list: which messages are ready, their size, and how far it may deliver. */
 export class QueueCursor {
   readonly list: MessageList
   readyCount: number
@@ -24,14 +24,14 @@ export class QueueCursor {
   readonly #queueCursors: readonly QueueCursor[]
   /** The messages that no consumer has examined yet. */
   readonly #unseen: Cursor
-  /** The ready messages below the position are in exactly one of three sets: released, skipped or requeued. */
+  /** The ids put back for redelivery. Other ready messages below the cursor's position are skipped or requeued. */
   #released: IdBits | undefined
   #skipped: IdBits | undefined
   #requeued: RequeuedMessages | undefined
   /** Cached id ranges beyond the position, for queue browsers. */
   #lookahead: { readonly from: number; readonly runs: IdRanges } | undefined
   #markLead = LEAD_MIN
-  /** Number of messages between the position and the list's delivery mark. */
+  /** Number of messages ahead of the cursor that the journal already records as possibly delivered. */
   #markedCount = 0
 
   /** @param all all cursors of the queue. Needed only if messages can be requeued */
@@ -67,7 +67,7 @@ export class QueueCursor {
     return Math.max(this.position, this.#deliveredBeforeEnd)
   }
 
-  /** The delivery mark to store in the list when this cursor is dropped. */
+  /** The id below which messages count as possibly delivered once this cursor is dropped. The list stores it. */
   get finalMark(): number {
     return this.#flagsOnlyReturns ? this.#deliveredBeforeEnd : this.deliveredEnd
   }
@@ -94,7 +94,7 @@ export class QueueCursor {
     return redeliveriesOf(this.list.returns?.get(id) ?? 0, this.isRedelivered(id))
   }
 
-  /** The number of ids from a ready one on that one read should cover, for up to `wanted` messages. */
+  /** The id span from a ready message that one store read should cover, to get up to `wanted` messages. */
   readSpanOf(id: number, wanted: number): number {
     if (id === this.#unseen.head) return this.#unseen.readSpanOf(wanted)
     if (this.#released?.has(id)) return 1
@@ -113,7 +113,7 @@ export class QueueCursor {
     return sets.reduce((all: IdRanges, ids) => unionOf(all, ids?.ranges() ?? []), [])
   }
 
-  /** The ids of the in-flight messages that `finalMark` does not flag as redelivered. */
+  /** The ids of the in-flight messages that would not count as redelivered once this cursor is dropped. */
   unflaggedInFlightRanges(): IdRanges {
     const { finalMark, list, position } = this
     if (finalMark >= position) return []
@@ -173,12 +173,12 @@ export class QueueCursor {
     this.readyBytes = 0
   }
 
-  /** Whether `moveMark` should be called now, so that consumers do not have to wait at the delivery mark. */
+  /** Whether to journal more messages as possibly delivered now, so that consumers need not wait for that write. */
   get isMarkDue(): boolean {
     return 2 * this.#markedCount <= this.#markLead && this.#markedCount < this.#unseen.readyCount
   }
 
-  /** Doubles how far the delivery mark runs ahead. Called when consumers reach it before the next one is stored. */
+  /** Doubles how many messages are journaled in advance as possibly delivered. Called when consumers had to wait. */
   widenMarkLead(): void {
     if (this.#unseen.readyCount > this.#markedCount) this.#markLead = Math.min(2 * this.#markLead, LEAD_MAX)
   }
@@ -203,7 +203,7 @@ export class QueueCursor {
     return first
   }
 
-  /** Like `nextFrom` for an id below the position, without the requeued messages. */
+  /** The first ready id from `id` on that is at its original place, so not requeued at the back. */
   #inPlaceFrom(id: number): number {
     return Math.min(
       this.#released?.nextFrom(id) ?? NO_ID,

@@ -7,7 +7,7 @@ import { DueQueues } from './due-queues.ts'
 const STEPS_PER_TURN = 4096
 const STEPS_PER_SLICE = 512
 
-/** A queue's time slice costs at least this many steps per ms, because selectors and dead letters make steps slow. */
+/** Minimum steps charged per ms of a queue's time slice, because selectors and dead letters make steps slow. */
 const STEPS_PER_MS = 512
 const SLICE_MS_MAX = 2
 

@@ -4,7 +4,7 @@ import type { DeadLetterReason } from '../model/queue-rules.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import type { Lease, PendingDeadLetter } from './lease.ts'
 
-/** While this many dead letters are refused, messages expire or overflow only when a consumer reaches them. */
+/** With this many unpublishable dead letters, a queue expires or drops messages only when a consumer reaches them. */
 const REFUSED_MAX = 1024
 
 const RETRY_MS = 1000
@@ -15,9 +15,9 @@ export class Removals {
   readonly refusedTotals: { count: number; bytes: number } = { count: 0, bytes: 0 }
   readonly #parts: DeliveryParts
   readonly #queue: Queue
-  /** The dead letters to publish. Those from index `#pendingAt` on wait for `publishNext`. */
+  /** The dead letters to publish. Those before `#nextPendingIndex` are done. */
   #pending: PendingDeadLetter[] = []
-  #pendingAt = 0
+  #nextPendingIndex = 0
   #refused: PendingDeadLetter[] = []
 
   constructor(parts: DeliveryParts, queue: Queue) {
@@ -27,7 +27,7 @@ export class Removals {
 
   /** Number of messages that stay in the queue until their dead letters are published. */
   get count(): number {
-    return this.#pending.length - this.#pendingAt + this.#refused.length
+    return this.#pending.length - this.#nextPendingIndex + this.#refused.length
   }
 
   get hasPendingDeadLetters(): boolean {
@@ -64,12 +64,12 @@ export class Removals {
 
   /** Publishes the next pending dead letter. @returns false if its message must be loaded first */
   publishNext(): boolean {
-    const death = this.#pending[this.#pendingAt] as PendingDeadLetter
+    const death = this.#pending[this.#nextPendingIndex] as PendingDeadLetter
     const message = this.#parts.source.read(this.#queue, death.lease.id)
     if (message === 'later') return false
-    if (2 * ++this.#pendingAt >= this.#pending.length) {
-      this.#pending = this.#pending.slice(this.#pendingAt)
-      this.#pendingAt = 0
+    if (2 * ++this.#nextPendingIndex >= this.#pending.length) {
+      this.#pending = this.#pending.slice(this.#nextPendingIndex)
+      this.#nextPendingIndex = 0
     }
     if (death.isHeld) this.#countRefused(death.lease, -1)
     if (message === 'lost') this.removeLost(death.lease)

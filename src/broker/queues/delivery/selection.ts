@@ -10,7 +10,7 @@ import type { QueueCursor } from './queue-cursor.ts'
 /** After this many skipped messages, the next consumer is served. */
 const SKIPS_PER_TURN = 256
 
-/** A message id at least this far from the previous one restarts the read-ahead. */
+/** Read-ahead starts again from one message if the next id is at least this far from the previous one. */
 const READ_AHEAD_GAP_MAX = 64
 
 const NO_OWNERS: readonly Receiver[] = []
@@ -18,7 +18,7 @@ const NO_OWNERS: readonly Receiver[] = []
 interface ListState {
   /** Scan positions of the consumers that have skipped a message. The others read the head of the list. */
   readonly scans: Map<Receiver, ConsumerScan>
-  /** By message group: ids skipped because another consumer owns the group. Some may no longer be ready. */
+  /** By message group: the ids that were skipped because another consumer owns the group. Some may be gone by now. */
   readonly parked: Map<number, IdBits>
 }
 
@@ -27,7 +27,7 @@ export class Selection {
   readonly groups: MessageGroups = new MessageGroups((hash) => this.#offerParked(hash))
   readonly #consumers: Consumers
   readonly #lists = new Map<QueueCursor, ListState>()
-  #skips = 0
+  #skipCount = 0
   #lastId = 0
   #sequentialReads = 0
 
@@ -46,7 +46,7 @@ export class Selection {
     return undefined
   }
 
-  /** How many messages to read ahead. Consumers at different depths would discard each other's long reads. */
+  /** How many messages to read ahead at this id. Grows only with sequential reads, as a jump discards the rest. */
   readAheadCountAt(id: number): number {
     this.#sequentialReads =
       id >= this.#lastId && id < this.#lastId + READ_AHEAD_GAP_MAX ? this.#sequentialReads + 1 : 1
@@ -84,7 +84,7 @@ export class Selection {
     return undefined
   }
 
-  /** Moves past the consumer's next id. After a parked id, the group's next follows unless another owner gets it. */
+  /** Moves past the consumer's next id. If it waited for its message group, the group's next waiting id follows. */
   advancePast(cursor: QueueCursor, consumer: Receiver, id: number): void {
     const list = this.#lists.get(cursor)
     const scan = list?.scans.get(consumer)
@@ -126,7 +126,7 @@ export class Selection {
     const { scans } = this.#stateOf(cursor)
     if (!scans.has(consumer)) scans.set(consumer, new ConsumerScan(cursor))
     cursor.skip(id)
-    if (++this.#skips % SKIPS_PER_TURN === 0) this.#consumers.rotate(consumer)
+    if (++this.#skipCount % SKIPS_PER_TURN === 0) this.#consumers.rotate(consumer)
   }
 
   #park(cursor: QueueCursor, hash: number, id: number): void {

@@ -11,8 +11,8 @@ const RANGES_PER_CHANGE = 1024
 const STEPS_PER_PART = 8192
 
 /**
- * Journal growth between checkpoints of a small state, unless a share of a log file is less. That is up to 4,096
- * records. They lie between the messages, so startup needs one read for each.
+ * Journal growth between checkpoints of a small state, capped at a fraction of a log file. It bounds the startup time:
+ * that is up to 4,096 records, which lie between the messages and need one read each.
  */
 const GROWTH_BYTES = 512 * 1024
 const GROWTH_LOG_FILE_RATIO = 1 / 8
@@ -80,7 +80,7 @@ export class CheckpointWriter {
     const { coveredEnd } = state
     changes.facts(state)
     for (const queue of state.all()) {
-      // Skip nameless queues, because their equal empty names would replace each other on load.
+      // Skip queues whose definition is lost: they all have an empty name, and would replace each other on load.
       if (!state.nameless.has(queue)) changes.queue(queue)
       for (const list of queue.lists())
         if (list.count > 0) yield* listCheckpointSteps(changes, queue, list, coveredEnd)
@@ -95,7 +95,7 @@ export class CheckpointWriter {
   }
 }
 
-/** @param end ids from here on are left out, because the entries since the checkpoint began have them */
+/** Writes one message list into a checkpoint. @param end ids from here on are left out: later entries have them */
 function* listCheckpointSteps(changes: JournalChanges, queue: Queue, list: MessageList, end: number): Steps {
   for (let from = 0; from < end && !queue.isDeleted; yield) {
     const runs = list.rangesFrom(from, RANGES_PER_CHANGE)

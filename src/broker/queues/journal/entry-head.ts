@@ -12,7 +12,7 @@ export interface CheckpointOffsets {
 
 /** The header of each journal record. A large entry has several records, and is valid only if all are present. */
 export interface EntryHead extends CheckpointOffsets {
-  /** The entry records the queues of the messages from this id up to `coveredEnd`. */
+  /** The journal entry says which queues hold the messages from this id up to `coveredEnd`. */
   readonly coveredFrom: number
   readonly coveredEnd: number
   readonly partIndex: number

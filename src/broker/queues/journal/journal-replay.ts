@@ -50,7 +50,7 @@ export class JournalReplay {
   readonly #slices: WorkSlices
   /** The next journal offset to read. Undefined until the starting checkpoint is chosen. */
   #nextOffset: number | undefined
-  /** Last checkpoint and journal end when a gap forced a reload from the fallback. Earlier gaps are then accepted. */
+  /** The last checkpoint and the journal's end when damage last forced a reload. Earlier damage forces no other. */
   #acceptedBase = 0
   #acceptedEnd = 0
   /** Whether journal entries are lost after the last applied one. */
@@ -75,7 +75,7 @@ export class JournalReplay {
     return this.#nextOffset ?? 0
   }
 
-  /** Forgets all that was read. */
+  /** Discards the queue state and the read position, so that the journal is replayed from a checkpoint. */
   clear(): void {
     this.state = new QueueState()
     this.bases = undefined

@@ -19,12 +19,12 @@ const RECORD_BYTES = 128
 /**
  * Delay before non-urgent changes are written. Longer on a full disk, where a record per ack could use up the space.
  */
-const LAZY_MS = { usual: 50, refusing: 1000 } as const
+const LAZY_WRITE_DELAY_MS = { usual: 50, refusing: 1000 } as const
 
 /** Retry interval for refused appends, and for entries whose sync or replication is late. */
 const RETRY_MS = 20
 
-/** Number of bits for durability demands, one per copy count. Higher counts share the last bit. */
+/** Bits in the mask of durability requirements: one per required number of copies. Higher numbers share the last. */
 const DEMAND_BITS = 16
 
 export interface JournalParts {
@@ -39,13 +39,13 @@ export interface JournalParts {
 interface JournalEvents {
   /** Adds the last changes to a journal entry. @returns a callback for when consumers may see the entry */
   sealing(): () => void
-  /** Called right after a journal entry was closed. See `QueueListener`. */
+  /** Called right after a journal entry was closed. */
   sealed(): void
   /** Called when the log has dropped appended records, so that the state in memory can never match it again. */
   failed(): void
 }
 
-/** A requirement for more copies or a sync, beyond the broker's usual durability. See `DurabilityRequirement`. */
+/** A requirement for more copies or a sync, beyond the broker's usual durability. */
 interface DurabilityDemand {
   readonly copies: number
   needsSync: boolean
@@ -88,12 +88,12 @@ export class JournalWriter implements AppendWaiter {
   readonly #drafts: TopicDrafts
   readonly #changes = new JournalChanges()
   readonly #record = new Packer()
-  /** The entries waiting to be appended, for the append's outcome, and to become visible to consumers. */
+  /** Journal entries by stage: waiting to be appended, for the append's outcome, and to become visible to consumers. */
   readonly #unsent: Entry[] = []
   readonly #awaitingOutcome: Entry[] = []
   readonly #awaitingVisibility: Entry[] = []
   #waiters: Waiter[] = []
-  /** The open entry's durability demands by copy count, and the pending results of all demands with their bits. */
+  /** The open entry's extra durability requirements by copy count, and all pending results with their mask bits. */
   #demands: Map<number, DurabilityDemand> | undefined
   readonly #demandResults = new Map<Promise<boolean>, number>()
   #lastEntry: Pick<Entry, 'logEnd' | 'offset'>
@@ -133,11 +133,15 @@ export class JournalWriter implements AppendWaiter {
     if (this.#urgency === 'urgent') return this.#changes
     this.#urgency = isUrgent ? 'urgent' : 'lazy'
     if (isUrgent) addWork(this.seal)
-    else this.#lazyTimer ??= scope.after(store.refusal ? LAZY_MS.refusing : LAZY_MS.usual, this.#sealLazy)
+    else
+      this.#lazyTimer ??= scope.after(
+        store.refusal ? LAZY_WRITE_DELAY_MS.refusing : LAZY_WRITE_DELAY_MS.usual,
+        this.#sealLazy,
+      )
     return this.#changes
   }
 
-  /** Requires more copies or a sync for the open entry. See `QueueEngine.demand`. */
+  /** Requires more copies or a sync for the open journal entry. @returns a mask bit to pass to `whenStored` */
   demand(copies: number, needsSync: boolean): number {
     const bit = 1 << (Math.min(copies, DEMAND_BITS) - 1)
     const demand = this.#demands?.get(copies) ?? this.#openDemand(copies, bit)
@@ -145,7 +149,7 @@ export class JournalWriter implements AppendWaiter {
     return bit
   }
 
-  /** Calls back when all changes so far are stored. See `QueueEngine.whenStored`. */
+  /** Calls back when all changes so far are as durable as a confirmed message. */
   whenStored(callback: (isStored: boolean) => void, need: SyncNeed = false): void {
     const waiter = {
       callback: typeof need === 'number' ? this.#afterDemands(callback, need) : callback,
@@ -156,7 +160,7 @@ export class JournalWriter implements AppendWaiter {
       this.open()
       this.#waiters.push(waiter)
     } else {
-      // Change the entry number, so that callers know that this call does not cover later changes.
+      // Advance the entry number, so that callers see that later changes need another `whenStored` call.
       this.entryNumber++
       const last = this.#awaitingVisibility.at(-1)
       if (last) last.waiters.push(waiter)
@@ -271,7 +275,7 @@ export class JournalWriter implements AppendWaiter {
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.obstacle = error
-      // Fail instead of retrying: unlike a full disk, being replaced by another broker is permanent.
+      // Fail instead of retrying if another broker has replaced this one. Unlike a full disk, that is permanent.
       if (store.tier?.refusal) this.appended('notWritable')
       this.#retryLater()
     }
@@ -321,7 +325,7 @@ export class JournalWriter implements AppendWaiter {
       callback(isStored)
       return
     }
-    // Earlier waiters must get their results first.
+    // Confirm earlier waiters first, so that results stay in order.
     if (store.log.durableEnd >= end) confirmations.check()
     confirmations.wait({
       end,

@@ -4,7 +4,7 @@ import type { KeptTtl, MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { JournalWriter } from './journal-writer.ts'
 
-/** Beyond this many pending removals, they are written in this turn, which limits the time for sorting them. */
+/** Beyond this many pending message removals, they are journaled in this turn, which bounds the time to sort them. */
 const LAZY_COUNT_MAX = 16_384
 
 interface Edit {
@@ -62,7 +62,7 @@ export class ListEdits {
     this.#journal.open(false).returns(queue, list, id, count)
   }
 
-  /** Records the TTL that a list's current messages keep after a rule change. See `QueueEngine.keepTtls`. */
+  /** Records the TTL that a list's existing messages keep after the queue's TTL has changed. */
   keepTtl(queue: Queue, list: MessageList, kept: KeptTtl): void {
     list.ttls = list.ttlsWith(kept)
     this.#journal.open().ttls(queue, list, list.ttls)

@@ -17,7 +17,7 @@ export class MessageLookup extends RecordWindow {
   }
 
   /**
-   * Like `find`, but returns the decoded message.
+   * Returns the decoded message with this id; `cold` if it must be loaded first.
    * @param queueId the queue whose `queueData` the message gets
    */
   read(id: number, count = 1, queueId = -1): QueueMessage | 'lost' | 'cold' {

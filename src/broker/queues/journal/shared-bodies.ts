@@ -35,11 +35,11 @@ export class BodySharing {
   }
 
   /**
-   * Whether the next record may share its body; counts it if so. Sorting expands shared bodies, by one file at most.
+   * Whether the next record may refer to a body in the log. Capped per log file, as segments store each body in full.
    */
   tryShare({ bodyBytes, storedAt }: QueueMessage, packedBytes: number): boolean {
     const { features, log } = this.#store
-    // Never share once local topics are used: the body may be in a record that must never reach a bucket.
+    // Never share bodies once local (never uploaded) topics exist: a reference could take their data to a bucket.
     if (features.state.used.includes(LOCAL_TOPICS.name)) return false
     const { end, files } = log
     const file = files.startOf(end + packedBytes + RECORD_BYTES)

@@ -17,7 +17,7 @@ export class Targets {
   readonly #idsAndLevels: number[] = []
   readonly #queueData: number[] = []
   #listedBytes = 0
-  /** The most common `queueData` if it has a majority, and its counter in the Boyer-Moore majority vote. */
+  /** The per-queue value (such as MQTT QoS) that most target queues share, and its Boyer-Moore vote counter. */
   #majorityData = 0
   #majorityLead = 0
 
@@ -67,7 +67,7 @@ export function* listedTargets(input: Unpacker): Generator<{ queueId: number; le
   while (!list.isAtEnd) yield { queueId: list.number(), level: list.number() }
 }
 
-/** Skips the encoded target queues, and returns the `queueData` for one of them. */
+/** Skips a message's encoded target queues, and returns its per-queue value (such as MQTT QoS) for one of them. */
 export function readQueueData(input: Unpacker, queueId: number): number {
   input.skipField()
   const usual = input.number()

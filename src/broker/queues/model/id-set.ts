@@ -2,7 +2,7 @@ import { firstIndex } from '../../../base/first-index.ts'
 import { countOf, type IdRanges, pushRange, subtractRanges, unionOf } from './id-ranges.ts'
 import { putRange, RANGE_BYTES_MAX, Unpacker } from './packing.ts'
 
-/** Minimum: V8 keeps arrays of this size on its heap. Maximum: limited because a change unpacks a whole chunk. */
+/** Chunk sizes. V8 keeps arrays of the minimum on its heap. The maximum is small, as a change unpacks a whole chunk. */
 const [CHUNK_BYTES_MIN, CHUNK_BYTES_MAX] = [64, 1024]
 
 /** Up to this many ranges are kept as plain numbers, which takes less memory than the smallest chunk. */

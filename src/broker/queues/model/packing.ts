@@ -7,7 +7,7 @@ export const RANGE_BYTES_MAX = 16
 
 const EMPTY_BUFFER: Buffer = Buffer.alloc(0)
 
-/** A larger buffer is held only weakly, so it is reused only until the garbage collector frees it. */
+/** A larger encoding buffer is held only weakly, so it is reused only until the garbage collector frees it. */
 const KEPT_BYTES_MAX = 256 * 1024
 
 /** Writes a varint. @returns the position after it */

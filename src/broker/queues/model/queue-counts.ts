@@ -7,7 +7,7 @@ export interface QueueStatus {
   /** Number of unacknowledged messages, including dead letters that could not be published yet. */
   readonly unacked: number
   readonly unackedBytes: number
-  /** The part of `unacked` whose dead letters were refused. */
+  /** Number of unacknowledged messages that stay in the queue because their dead letters were refused. */
   readonly deadLettersHeld: number
   readonly consumers: number
   /** Number of messages published since this broker began to serve. */

@@ -21,9 +21,9 @@ export class QueueMessage {
   id = -1
   /** The 32-bit value that `publish` got for the queue from which the message was read, such as its MQTT QoS. */
   note = 0
-  /** The log position of a record that already has this body, or -1. See `QueueEngine.shareBody`. */
+  /** The log position of a record that already has this body, so that it need not be stored again; or -1. */
   storedAt = -1
-  /** How long routing is delayed, and (`origin`) the sending client. Neither is stored. */
+  /** The message's routing delay. Like `origin` (the sending client), it is not stored. */
   delayMs = 0
   origin = ''
   exchange = ''

@@ -27,7 +27,7 @@ export interface JournaledState {
   /** Applies one journaled text, during a load or at a replica. The same text can arrive twice. */
   apply(text: string): void
   clear(): void
-  /** Yields each item's current text for a checkpoint, over many turns. Undefined is a step without an item. */
+  /** Yields each item's text for a checkpoint, over many turns. Yielding undefined only allows a pause. */
   checkpointItems(): Iterable<string | undefined>
 }
 
@@ -35,11 +35,11 @@ export interface QueueListener {
   serving?(isElected: boolean): void
   /** Called when all queues, definitions and deliveries have become invalid, and will be reloaded. */
   reset?(): void
-  /** `created` and `deleted` are called only at the serving broker. */
+  /** Called when a queue is created. Like `deleted`, it is called only at the serving broker, not at replicas. */
   created?(queue: Queue): void
   deleted?(queue: Queue): void
   /** Called before a journal entry is closed: the last chance to add changes to it. */
   sealing?(): void
-  /** Called after a journal entry is closed. Appends made here follow it, unless `QueueEngine.seal` throws. */
+  /** Called after a journal entry is closed. Records appended here follow it in the log, unless its append failed. */
   sealed?(): void
 }

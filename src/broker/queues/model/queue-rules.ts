@@ -6,7 +6,7 @@ export interface QueueRules {
   readonly ttlMs: number
   /** If false, messages never expire, even if they have their own time to live. */
   readonly expires?: boolean
-  /** Whether a message no longer expires once it may have been delivered. */
+  /** Whether this message is exempt from expiry once it may have been delivered. */
   keepsDelivered?(message: QueueMessage): boolean
   /** The queue is deleted after this time without a consumer, a `getOne` or a `touch`. */
   readonly unusedMsMax: number
@@ -32,11 +32,11 @@ export interface QueueRules {
   readonly singleConsumer: 'oldest' | 'highest' | undefined
   /** Whether the queue counts how often each message was returned (`Delivery.returnCount`). */
   readonly countsReturns: boolean
-  /** Whether only counted releases set `isRedelivered`. Requires `countsReturns`, and must never change. */
+  /** Whether only returns that raise the return count flag a redelivery. Needs `countsReturns`; must never change. */
   readonly flagsOnlyReturns?: boolean
   /** A message that is returned more often is dead-lettered or dropped. Requires `countsReturns`. */
   readonly returnsMax: number
-  /** Whether the queue's `returnsMax` overrides that of `Receiver.jmsDefaults`. */
+  /** Whether the queue's limit of returns per message overrides the default limit of JMS consumers. */
   readonly hasOwnReturnsMax?: boolean
   /** Whether a requeued message waits behind the others, so that it cannot block them. */
   readonly requeuesAtBack?: boolean

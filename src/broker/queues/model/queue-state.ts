@@ -20,15 +20,15 @@ export function queueBytesOf(name: string, { details }: Pick<QueueShape, 'detail
 /** The state of all queues, as built from the journal. */
 export class QueueState {
   nextQueueId = 0
-  /** The journal covers the messages below this id: any of them that no list has is removed. */
+  /** The journal is complete for the messages below this id: one that is in no queue's list has been removed. */
   coveredEnd = 0
-  /** All messages below this id count as redelivered, because the log may have lost their delivery marks. */
+  /** All messages below this id count as redelivered, because the log may have lost the record of their delivery. */
   doubtedEnd = 0
-  /** The last log loss (`Takeover.lossEpoch`) that `doubtedEnd` accounts for. */
+  /** The epoch of the last log loss after which the queued messages were flagged as possibly redelivered. */
   lossEpoch = 0
   /** Sum of all jumps of the wall clock. Subtracting it gives the engine time. */
   shiftMs = 0
-  /** Identifies the machine boot during which delivery marks may be unsynced. Empty after a clean stop. */
+  /** Identifies the machine boot during which delivery progress may be unsynced. Empty after a clean stop. */
   bootMark = ''
   /** Estimated memory of the queues, without their messages. */
   memoryBytes = 0

@@ -3,7 +3,7 @@ import { IdSet } from './id-set.ts'
 import type { QueueMessage } from './queue-message.ts'
 import type { QueueRules } from './queue-rules.ts'
 
-/** `transient` queues survive a leader change but no restart; `connection` ones neither. Array indexes are stored. */
+/** Queue lifetimes; their indexes are stored. `transient` survives only a leader change, `connection` not even that. */
 export const LIFETIMES = ['durable', 'transient', 'connection'] as const
 
 /** The definition of a queue, without its name. */
@@ -17,7 +17,7 @@ export interface QueueShape {
   readonly details: string
 }
 
-/** A former queue TTL, which still applies to the messages below the id `end` that no earlier item covers. */
+/** A former TTL of a queue, which still applies to its older messages, up to the id `end`. */
 export interface KeptTtl {
   readonly end: number
   readonly ttlMs: number
@@ -32,7 +32,7 @@ export class MessageList extends IdSet {
   mark = 0
   /** Whether any message in the list may have its own time to live. */
   mayExpire = false
-  /** Return counts by message id (`QueueRules.countsReturns`). 0 means that it was unacknowledged at a stop. */
+  /** How often each message was returned to the queue, by id. 0 flags one that was unacknowledged at a stop. */
   returns: Map<number, number> | undefined
   /** The former queue TTLs that still apply to older messages, by ascending id. */
   ttls: readonly KeptTtl[] | undefined
@@ -59,7 +59,7 @@ export class MessageList extends IdSet {
     return undefined
   }
 
-  /** Returns `ttls` with `last` appended, and without the items that apply to no message. */
+  /** Returns the list's former TTLs with `last` appended, and without those that no longer apply to any message. */
   ttlsWith(last: KeptTtl): KeptTtl[] {
     const all = [...(this.ttls ?? []), last]
     return all
@@ -106,7 +106,7 @@ export class Queue {
   name: string
   shape: QueueShape
   isDeleted = false
-  /** The cache of `QueueEngine.rulesOf`. */
+  /** The queue's cached rules, such as its TTL and length limits. Undefined until they are first needed. */
   rules: QueueRules | undefined
   /** The queue's position in the `DueQueues` heap; -1 if it is not in it. */
   dueIndex = -1

@@ -11,9 +11,9 @@ export interface Delivery {
   /** How often the message was returned to the queue, if `QueueRules.countsReturns` is set. */
   readonly returnCount: number
   ack(): void
-  /** Returns the message to its place in the queue. @param isFlagged sets `isRedelivered` despite `flagsOnlyReturns` */
+  /** Returns the message to its place in the queue. @param isFlagged forces the redelivered flag even if not counted */
   release(isCounted: boolean, isFlagged?: boolean): void
-  /** Returns the message at the client's request, which counts as a return. See `QueueRules.requeuesAtBack`. */
+  /** Returns the message at the client's request, which raises its return count. Some queues put it at the back. */
   requeue(): void
   /** Makes the message a dead letter. @param cause the client's reason */
   reject(cause?: string): void
@@ -33,11 +33,11 @@ export interface Receiver {
   /** While a queue has exclusive consumers, only one of them gets messages. */
   readonly isExclusive?: boolean
   /**
-   * Set for a consumer with JMS semantics. Messages that it gives up on always go to `QueueOwner.deadLetter`. Its
-   * `returnsMax` applies unless the queue `hasOwnReturnsMax`; it gets arrival order unless the queue `hasOwnOrder`.
+   * Set for a consumer with JMS semantics: arrival order and a limit of returns per message, unless the queue has its
+   * own rules for these. Messages beyond that limit always go to `QueueOwner.deadLetter`.
    */
   readonly jmsDefaults?: Pick<QueueRules, 'returnsMax'> | undefined
-  /** The selector. Rejected messages stay ready for others. It must be a pure function; see `redeliveriesOf`. */
+  /** The consumer's selector, a pure function. Messages that it rejects stay ready for other consumers. */
   readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**
    * Returns the hash of the message group, whose messages all go to one consumer. 0: no group. Negative: the group's

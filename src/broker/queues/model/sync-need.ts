@@ -1,2 +1,2 @@
-/** Whether a wait requires a sync. A number means yes, and is a mask of `QueueEngine.demand` bits to wait for too. */
+/** Whether to wait for a disk sync. A number means yes, and is a bit mask of further durability requirements. */
 export type SyncNeed = boolean | number

@@ -20,7 +20,7 @@ export class QueueLiveSnapshot implements LiveSnapshot {
   /** The engine's epoch and checkpoint offsets when the snapshot began. */
   readonly epoch: number
   readonly bases: CheckpointOffsets
-  /** The log up to this offset records the removal of every omitted message. Infinite until those are written. */
+  /** The log up to here has the removals of all messages that the snapshot omits. Infinite until those are written. */
   logEnd = Number.POSITIVE_INFINITY
   /** A replica must read the journal up to here before using the snapshot, as an unread entry may reuse ids. */
   journalEnd = 0

@@ -14,7 +14,7 @@ import { QueueLiveSnapshot } from './queue-live-snapshot.ts'
 /** The share of time that may be spent on finding live records, by disk urgency. */
 const SNAPSHOT_TIME_RATIO = { none: 1 / 50, filling: 1 / 10, full: 1 / 4, asked: 1 } as const
 
-/** How long `findDead` waits for the log to commit the changes that a new snapshot relies on. */
+/** How long a search for freeable records waits for the log to commit the changes that a new snapshot relies on. */
 const COMMIT_MS_MAX = 1000
 
 const STEPS_PER_SLICE = 4096
@@ -36,7 +36,7 @@ export class QueueSpaceReclaimer implements RecordOwner {
   readonly topic = QUEUES_TOPIC
   readonly #store: MessageStore
   readonly #engine: () => Engine
-  /** The new snapshot, and the last durable one, which stays valid while the new one waits (e.g. on a full disk). */
+  /** The newest snapshot of live records, and the last durable one, which is used until the newest is durable. */
   #pending: QueueLiveSnapshot | undefined
   #durable: QueueLiveSnapshot | undefined
   #lastSnapshotTiming = { beganMs: 0, tookMs: 0 }
@@ -112,7 +112,7 @@ export class QueueSpaceReclaimer implements RecordOwner {
     return census?.epoch === epoch && exactBases !== undefined
   }
 
-  /** Whether a snapshot's log is committed. A master waits for its slaves, as a takeover reverts to their log. */
+  /** Whether the log is committed up to a snapshot. A master waits for its slaves, as one may take over. */
   #isCommitted({ journalEnd, logEnd }: QueueLiveSnapshot, urgency: Urgency): boolean {
     // Use the lower journal end, because the log may have been truncated since the snapshot.
     if (!this.#engine().hasApplied(Math.min(journalEnd, this.#journalEnd))) return false

@@ -54,7 +54,7 @@ export class BlockReader {
   }
 
   /**
-   * Binary search: returns the first block of a carried part that fulfils a condition, as all later ones must.
+   * Binary search for a carried part's first block that fulfils a condition. All later blocks must fulfil it too.
    * @throws the disk's error
    */
   async find(part: CarriedPart, fulfils: (reach: BlockEnd) => boolean): Promise<Block | undefined> {

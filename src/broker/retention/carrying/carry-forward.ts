@@ -109,7 +109,7 @@ export class CarryForward implements BrokerFeature {
     return [...table.all.keys(), RETAINED_TOPIC]
   }
 
-  /** Carries forward the needed records before `minOffset`, and returns the first log offset that is still needed. */
+  /** Copies needed records before `minOffset` to the log's end. Returns the first log offset that is still needed. */
   async waitingFrom(minOffset: number, isForced: boolean): Promise<number> {
     const { clock, log, policies, store } = this.#parts
     if (policies.table.all.size === 0 || minOffset <= store.log.minOffset) return minOffset
@@ -182,7 +182,7 @@ export class CarryForward implements BrokerFeature {
   async #run({ due, keptBytes }: LogNeeds, minOffset: number, isForced: boolean): Promise<void> {
     const { clock, log, store } = this.#parts
     const { fileBytes } = store.log.files
-    // Rewrite only if new messages outweigh the rewritten bytes. This bounds the copying for any fileReservedTime.
+    // Copy kept records again only if the log has more new bytes than kept ones. This bounds the write amplification.
     const otherBytes = store.log.end - store.log.minOffset - keptBytes
     const isWorthIt = otherBytes >= fileBytes + (isForced ? keptBytes / 4 : keptBytes)
     const mayCarry = ({ parts }: CarryPlan): boolean =>
@@ -262,7 +262,7 @@ export class CarryForward implements BrokerFeature {
     return { ...carry, parts, from: Math.max(parts[0]?.from ?? uncovered, start), queueFrom: uncovered, end }
   }
 
-  /** Implements `PartWriterParts.until`. It polls, because a deposed leader never learns the outcome of its appends. */
+  /** Waits until `isDone` returns true. It polls, because a deposed leader never learns the outcome of its appends. */
   async #until(isDone: () => boolean): Promise<void> {
     for (;;) {
       if (this.#parts.scope.isClosed) throw shuttingDown()

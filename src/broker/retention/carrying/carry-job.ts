@@ -35,7 +35,7 @@ export interface CarryJobParts extends PartWriterParts {
   readonly keyMemoryBytes: number
 }
 
-/** A block of input records, and a function that numbers them. The numbers rise, and are unaffected by damage. */
+/** A block of input records, and a function that gives each a rising number, which damaged records do not shift. */
 interface InputBlock {
   readonly records: Buffer
   readonly isOfQueue: boolean
@@ -61,7 +61,7 @@ export class CarryJob {
     const { aloneEnd = 0, aloneSinceMs = 0 } = (policy.isCompacted && carry.parts[0]) || {}
     const isWaiting = aloneEnd > from && !haveTombstonesExpired(parts.store, aloneSinceMs, policy)
     this.#tombstonesEnd = isWaiting ? 0 : aloneEnd
-    // Tombstones still in the queue do not start to expire: a consumer that just read an older value must see them.
+    // Only carried tombstones start to expire: a consumer that has just read an older value must still see the others.
     const nextEnd = policy.isCompacted ? Math.min(queue.localStart, end) : 0
     this.#tombstoneExpiry = isWaiting ? { aloneEnd, aloneSinceMs } : { aloneEnd: nextEnd, aloneSinceMs: 0 }
   }

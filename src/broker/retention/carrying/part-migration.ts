@@ -64,7 +64,7 @@ export class PartMigration {
   }
 
   /**
-   * Checks for space to migrate all carried parts at once: they are interleaved, so the log may not shrink earlier.
+   * Checks for disk space to move all carried records into segments, as the log may not shrink until all have moved.
    * @throws MqError refused if the migration has not begun, and would fill the disk of a replica
    */
   async requireRoom(replication?: Replication): Promise<void> {
@@ -146,7 +146,7 @@ export class PartMigration {
     return found.sort((one, other) => one.logAt - other.logAt)
   }
 
-  /** Advances queues to the end of their carried parts: a replica can have parts of a queue it has never seen. */
+  /** Moves each queue's end past its carried records, because a replica can have those of a queue it has never seen. */
   async #continueQueues(carried: readonly CarriedQueue[]): Promise<void> {
     const ends = carried.flatMap(({ parts, queue }) =>
       parts.slice(-1).filter(({ end }) => !queue.isDeleted && end > queue.maxOffset),

@@ -11,7 +11,7 @@ import { encodePiece, encodeSeal, type PartSeal, RetainedQueue } from './retaine
 /** Target size of a block of carried records. A fetch reads whole blocks. */
 const BLOCK_BYTES = 64 * 1024
 
-/** A block is stored in pieces up to this size, and up to a fraction of a log file, to waste little at its end. */
+/** Most bytes per log record of a carried block. Also capped at a fraction of a log file, to waste little space. */
 const PIECE_BYTES_MAX = 1024 * 1024
 const PIECES_PER_FILE = 8
 
@@ -111,7 +111,7 @@ export class PartWriter implements AppendWaiter {
     const seal = { topic, queueId, ...this.#lastRecordEnd, ...given, ...pieces, ...place, count: this.#count }
     await this.#append(seals, encodeSeal(seal))
     await this.#awaitConfirmation(0)
-    // After a disk or slave timeout, an append is answered before it is in its queue, so wait for the queue too.
+    // After a flush or slave timeout, the append returns before the record is in its queue, so wait for that too.
     await until(() => seals.maxOffset === seals.nextOffset)
   }
 

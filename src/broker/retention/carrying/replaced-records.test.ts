@@ -9,9 +9,10 @@ describe('the search for replaced records', () => {
     const table = new KeyTable(20, 4096)
     const long = 'x'.repeat(100)
     const keys = ['', 'a', 'b', 'ab', 'x'.repeat(64), `${long}1`, `${long}2`].map((key) => Buffer.from(key))
-    for (const [index, key] of keys.entries()) assert.equal(table.put(key, 7, index, 100 + index), 'new')
+    for (const [index, key] of keys.entries())
+      assert.equal(table.setLatest(key, 7, index, 100 + index), 'new')
     for (const [index, key] of keys.entries()) {
-      assert.equal(table.put(key, 7, 10 + index, 0), 'replaced')
+      assert.equal(table.setLatest(key, 7, 10 + index, 0), 'replaced')
       assert.deepEqual([table.replacedIndex, table.replacedBytes], [index, 100 + index])
     }
   })

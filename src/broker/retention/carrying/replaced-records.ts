@@ -34,7 +34,7 @@ export class ReplacedRecords {
       await scan((key, index, bytes) => {
         const hash = hashOf(key, seed)
         if (hash < from || hash >= from + width) return true
-        const result = table.put(key, hash, index, bytes)
+        const result = table.setLatest(key, hash, index, bytes)
         if (result === 'replaced') this.#mark(table.replacedIndex, table.replacedBytes)
         isFull = result === 'full'
         return !isFull

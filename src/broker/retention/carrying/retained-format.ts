@@ -39,13 +39,13 @@ export interface BlockPiece extends BlockHead {
 export interface PartSeal extends TopicQueue, BlockEnd {
   readonly from: number
   readonly count: number
-  /** The range of the part's pieces in the block queue. */
+  /** Queue offset of the first record that stores this carried part's blocks. The next field is their end. */
   readonly firstPiece: number
   readonly endPiece: number
   /** The log offset of the part's first message, or slightly less; and the size of its pieces in the log. */
   readonly logAt: number
   readonly logBytes: number
-  /** Tombstones below this offset expire counting from `aloneSinceMs`, when no older value was readable any more. */
+  /** Tombstones below this offset expire counting from `aloneSinceMs`, the time when their older values were gone. */
   readonly aloneEnd: number
   readonly aloneSinceMs: number
 }

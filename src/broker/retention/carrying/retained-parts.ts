@@ -10,8 +10,8 @@ import { type CarriedPart, decodeSeal, RetainedQueue } from './retained-format.t
 const NO_PARTS: readonly CarriedPart[] = []
 
 /**
- * The carried parts of all queues, read from their seal records in the log. A table could name blocks that a slave
- * lacks or that a power loss has lost. A seal cannot, because it follows its blocks.
+ * The carried records of all queues, in ranges (parts) that are read from their commit records (seals) in the log.
+ * Unlike a table entry, a seal follows its data, so it cannot refer to data that a slave or a power loss has missed.
  */
 export class RetainedParts {
   readonly blockQueue: TopicQueue = { topic: RETAINED_TOPIC, queueId: RetainedQueue.BLOCKS }
@@ -56,7 +56,7 @@ export class RetainedParts {
     }
   }
 
-  /** The ids of a topic's queues that had carried parts at the last `updating`. */
+  /** The ids of a topic's queues that had carried records when the log was last read for them. */
   queueIdsOf(topic: string): Iterable<number> {
     return this.#byTopic.get(topic)?.keys() ?? []
   }
@@ -78,7 +78,7 @@ export class RetainedParts {
   *#readingSeals(): Steps {
     const queue = this.#sealQueue
     const recordAt = (offset: number): number => queue.entrySync(offset)?.physicalOffset ?? this.#lastSealAt
-    // Start over if the seal queue has restarted at 0, as it does at a master that has lost it and has no seal left.
+    // Read all commit records again if their queue has restarted at offset 0, as after a master has lost that queue.
     if (this.#nextSealOffset > queue.maxOffset || recordAt(this.#nextSealOffset - 1) > this.#lastSealAt)
       this.#nextSealOffset = 0
     for (; Math.max(this.#nextSealOffset, queue.localStart) < queue.maxOffset; yield) {

@@ -53,14 +53,14 @@ export class RetainedRecords implements QueueSource {
     const policy = this.#policies.of(queue.topic)
     if (!policy.ownsExpiry || queue.isDeleted) return NO_PARTS
     const parts = this.parts.of(queue)
-    // Drop the parts if fileReservedTime was raised and a full disk has since deleted younger records.
+    // Ignore carried records that no policy protects, if a full disk has since deleted younger records of the queue.
     if (!this.mustOutliveLogFiles(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
     const start = this.starts.of(queue)
     if (this.#areObsolete(queue, parts, start)) return NO_PARTS
     return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
   }
 
-  /** Whether carried parts are unnecessary, because a store with segments keeps all from `localStart` on anyway. */
+  /** Whether a queue's carried records are obsolete, because the segments and the log keep the same records anyway. */
   #areObsolete(queue: ConsumeQueue, parts: readonly CarriedPart[], start: number): boolean {
     const { retentionRules, segments } = this.#store
     const first = parts.find(({ end }) => end > start)

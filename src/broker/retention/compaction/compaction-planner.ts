@@ -27,12 +27,12 @@ const QUEUES_PER_SLICE = 256
 export interface CompactionPlan {
   readonly queue: ConsumeQueue
   readonly policy: TopicPolicy
-  /** Records before this offset are deleted. */
+  /** The queue's start offset. Records before it are deleted. */
   readonly start: number
   /** Whether tombstones must stay, because older runs in the bucket are never compacted and may have their values. */
   readonly keepsTombstones: boolean
   readonly clean: readonly Run[]
-  /** The offsets to compact, after the clean runs. Empty if only the clean runs are rewritten. */
+  /** The offsets that are not compacted yet. Empty if only already compacted runs are rewritten. */
   readonly dirty: OffsetRange
   readonly dirtyBytes: number
   readonly reason: CompactionReason | undefined
@@ -89,7 +89,7 @@ export class CompactionPlanner {
     const [queue, policy] = [store.queues.existing(topic, queueId), policies.of(topic)]
     if (!queue || !policy.isCompacted) return undefined
     const { isReady, stableEnd, start } = views.of(queue, 'topic', 'stable')
-    // Skip a queue that has older records elsewhere, because a value there would outlive its tombstone.
+    // Skip a queue with older records outside the segments: a value there would outlive its tombstone.
     if (!isReady || start < queue.localStart) return undefined
     const runs = store.segments.runsOf(queue)
     const ownFrom = Math.max(start, store.sealed.tieredEnd(queue))

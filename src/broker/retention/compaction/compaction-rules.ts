@@ -43,7 +43,7 @@ export function compactionReasonOf(
   const ratio = bytes / Math.max(bytes + cleanBytes, 1)
   const isDirty = ratio >= policy.dirtyRatioMin
   const segmentBytes = Number.isFinite(policy.segmentBytes) ? policy.segmentBytes : SEGMENT_BYTES
-  // Kafka does not compact its active segment, or a segment with a record that is too young. Imitate that.
+  // Imitate Kafka, which compacts neither its active segment nor a segment with a record that is too young.
   const isRolled = hasLeftLog || bytes >= segmentBytes || ageMs >= policy.segmentMs + policy.compactionLagMs
   if (isDirty && isRolled) return 'due'
   if (urgency === 'full') return isDirty || ratio >= FULL_DISK_DIRTY_RATIO ? 'space' : undefined

@@ -142,7 +142,7 @@ describe('compaction', () => {
     for (const [firstSequence, key] of ['a', 'b'].entries()) {
       kept.broker.producers.check(queue, { ...batch, firstSequence })
       const { offset } = kept.put(queue, key, 'v', `p 1 0 ${firstSequence} 0`)
-      kept.broker.producers.note(queue, { ...batch, firstSequence }, offset)
+      kept.broker.producers.recordAppend(queue, { ...batch, firstSequence }, offset)
     }
     kept.put(queue, 'b', 'other')
     await kept.clock.advance(2000)

@@ -20,7 +20,7 @@ const PAUSE_MS_MIN = 5000
 /** Delay before a queue whose compaction has failed is tried again. */
 const RETRY_MS = 60_000
 
-/** A compaction that freed too little is retried after this growth factor, or after a multiple of its duration. */
+/** A compaction that frees too little is retried once the dirty bytes grow by this factor, or after a pause. */
 const FUTILE_GROWTH = 1.25
 const FUTILE_PAUSE_FACTOR = 100
 
@@ -51,7 +51,7 @@ export class Compactor {
   readonly #attempts = new WeakMap<ConsumeQueue, Attempt>()
   #planner: CompactionPlanner | undefined
   #pausedUntilMs = 0
-  /** Whether the last round was aborted for a full disk. The next one is not, or a large queue might never finish. */
+  /** Whether the last round was aborted for a full disk. If so, the next is not, so that large queues finish. */
   #wasAbortedForSpace = false
 
   constructor(parts: CompactorParts) {

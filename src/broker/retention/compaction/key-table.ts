@@ -27,7 +27,7 @@ export function hashOf(key: Buffer, seed: number): number {
  * compares whole keys, so hash collisions lose nothing.
  */
 export class KeyTable {
-  /** The number and size of the record that the last `put` has replaced. */
+  /** The number and size of the record that the last `setLatest` has replaced. */
   replacedIndex = 0
   replacedBytes = 0
   /** The hash slots. Each has the position of its entry plus one, or 0 if it is empty. */
@@ -36,7 +36,7 @@ export class KeyTable {
   #end = 0
   #count = 0
 
-  /** @param countMax number of records that will be put */
+  /** @param countMax the highest number of records that will be added */
   constructor(countMax: number, memoryBytes: number) {
     const slotCount = Math.min(2 * countMax + 2, Math.floor(memoryBytes / (4 + ENTRY_BYTES_PER_SLOT)))
     const neededBytes = countMax * (ENTRY_HEAD_BYTES + KEY_BYTES_MAX)
@@ -51,7 +51,7 @@ export class KeyTable {
   }
 
   /** Stores a record's number and size as the latest for its key. */
-  put(key: Buffer, hash: number, index: number, bytes: number): 'new' | 'replaced' | 'full' {
+  setLatest(key: Buffer, hash: number, index: number, bytes: number): 'new' | 'replaced' | 'full' {
     const [entries, slots] = [this.#entries, this.#slots]
     const length = lengthOf(key)
     const stored = storedFormOf(key)

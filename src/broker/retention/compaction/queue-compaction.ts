@@ -7,14 +7,14 @@ import { haveTombstonesExpired, isCompactionStillValid } from './compaction-rule
 import { type FilterParts, type FilterRange, QueueFilter } from './queue-filter.ts'
 import type { SegmentOutput } from './segment-output.ts'
 
-/** A clean run of this fraction of a log file is rewritten only if it loses a record. Smaller ones are merged. */
+/** A compacted run above this fraction of a log file is rewritten only to drop a record. Smaller ones are merged. */
 const LARGE_RUN_RATIO = 1 / 128
 const LARGE_RUN_BYTES_MIN = 64 * 1024
 
 /** Tombstones share a run and expire together if their times are within this fraction of `delete.retention.ms`. */
 const TOMBSTONE_GROUPING_RATIO = 1 / 8
 
-/** Fraction of the dirty bytes that a compaction for space must drop, because it uses space before it frees any. */
+/** An early compaction to free space must drop this fraction of the dirty bytes, as it first needs space itself. */
 const FREED_RATIO_MIN = 1 / 8
 
 export interface CompactionParts extends FilterParts {
@@ -74,7 +74,7 @@ export class QueueCompaction {
     return true
   }
 
-  /** @throws as `QueueFilter` and `SegmentOutput` */
+  /** Writes the records that survive compaction into segments. @throws as `QueueFilter` and `SegmentOutput` */
   async write(output: SegmentOutput): Promise<void> {
     const { queue, start } = this.#plan
     // Commit the start offset too. If a power loss reverted it, deleted values would return without tombstones.

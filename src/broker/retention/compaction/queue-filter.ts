@@ -38,7 +38,7 @@ export interface FilterRange extends OffsetRange {
  * Methods throw as `QueueReads.all`, and BatchError.
  */
 export class QueueFilter {
-  /** This field and the next two describe the dirty records that `readKeys` has read. */
+  /** End offset of the uncompacted records whose keys were read. The next two fields describe the same records. */
   dirtyEnd: number
   droppedDirtyBytes = 0
   hasTombstones = false
@@ -71,7 +71,7 @@ export class QueueFilter {
       const inflating = walk.begin(record)
       if (inflating) await inflating
       while (walk.next()) {
-        if (!this.#put(record)) {
+        if (!this.#addKeyToTable(record)) {
           this.dirtyEnd = record.queueOffset
           return false
         }
@@ -145,7 +145,7 @@ export class QueueFilter {
   }
 
   /** Adds the current message to the key table. @returns false if the table is full */
-  #put({ count }: RecordScan): boolean {
+  #addKeyToTable({ count }: RecordScan): boolean {
     const { keyMemoryBytes, seed, walk } = this.#parts
     const { end, from } = this.#plan.dirty
     const { bytes, isTombstone, key, offset } = walk
@@ -153,7 +153,7 @@ export class QueueFilter {
     if (offset - from >= OFFSETS_MAX) return false
     // The table must have room for the first batch, or compaction would never make progress.
     this.#table ??= new KeyTable(end - from, Math.max(keyMemoryBytes, (count + 1) * MEMORY_BYTES_PER_KEY))
-    const result = this.#table.put(key, hashOf(key, seed), offset - from, Math.ceil(bytes))
+    const result = this.#table.setLatest(key, hashOf(key, seed), offset - from, Math.ceil(bytes))
     if (result === 'replaced') this.droppedDirtyBytes += this.#table.replacedBytes
     this.hasTombstones ||= isTombstone
     return result !== 'full'
@@ -166,7 +166,7 @@ export class QueueFilter {
     if (offset < start || (isTombstone && dropsTombstones)) return false
     if (!key) return true
     const last = this.#table?.indexOf(key, hashOf(key, this.#parts.seed)) ?? -1
-    // Abort if the key scan has missed this record, because older values of its key have already been kept.
+    // Abort if the key scan could not read this record, because older values of its key have already been kept.
     if (last < offset - dirty.from) throw new MqError('busy', `offset ${offset} was unreadable a moment ago`)
     return last < 0 || last === offset - dirty.from
   }

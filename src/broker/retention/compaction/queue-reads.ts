@@ -6,7 +6,7 @@ import type { ReadRequest, RecordBlock } from '../../../store/read/read-request.
 import { shuttingDown } from '../../shutting-down.ts'
 import type { OffsetRange } from '../../topics/view/queue-source.ts'
 
-/** Limits of one read. */
+/** Maximum number of records, and of bytes, per read. */
 const COUNT_MAX = 512
 const BYTES_MAX = 128 * 1024
 

@@ -3,11 +3,11 @@ import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { CompactionRound } from '../../../store/retention/retention-rules.ts'
-import { RUN_BYTES, SPACE_FACTOR } from '../../../store/segments/segment-format.ts'
+import { RUN_OVERHEAD_BYTES, SPACE_FACTOR } from '../../../store/segments/segment-format.ts'
 import type { SegmentWriter } from '../../../store/segments/segment-writer.ts'
 import { writableBytesOf } from './compaction-rules.ts'
 
-/** Output size at which to commit. It is a little less than one file, and bounds a compaction's extra space. */
+/** Output size at which a compaction commits: a little less than one segment file. It bounds the extra disk space. */
 const COMMIT_BYTES = 56 * 1024 * 1024
 
 /** Fraction of the free disk space that one compaction round may use. */
@@ -23,8 +23,8 @@ export class SegmentOutput {
   hasCommitted = false
   readonly #store: MessageStore
   readonly #options: { readonly logEnd: number; readonly label: string }
-  readonly #firstRoomBytes: number
-  #roomBytes: number
+  readonly #initialWritableBytes: number
+  #writableBytes: number
   #bytes = 0
 
   /**
@@ -41,25 +41,29 @@ export class SegmentOutput {
   private constructor(store: MessageStore, label: string) {
     this.#store = store
     this.#options = { logEnd: store.confirmedEnd, label }
-    this.#roomBytes = writableBytesOf(store.diskSpace())
-    this.#firstRoomBytes = this.#roomBytes
+    this.#writableBytes = writableBytesOf(store.diskSpace())
+    this.#initialWritableBytes = this.#writableBytes
     this.writer = store.segments.writer(this.#options)
   }
 
   /** @throws MqError busy if the commits have taken so much space that log files should be freed first */
   checkSpaceGrowth(): void {
-    const takenBytes = this.#firstRoomBytes - this.#roomBytes
-    if (takenBytes > Math.max(this.#firstRoomBytes * GROWTH_RATIO_MAX, 0))
+    const takenBytes = this.#initialWritableBytes - this.#writableBytes
+    if (takenBytes > Math.max(this.#initialWritableBytes * GROWTH_RATIO_MAX, 0))
       throw new MqError('busy', 'log files must be freed before more segments are written')
   }
 
   /** Whether `commit` must be called before adding records of this size, which may begin a new run. */
   isFullFor(bytes: number): boolean {
-    return this.#bytes > 0 && (this.#bytes + bytes > COMMIT_BYTES || !this.hasRoomFor(bytes + RUN_BYTES))
+    return (
+      this.#bytes > 0 && (this.#bytes + bytes > COMMIT_BYTES || !this.hasRoomFor(bytes + RUN_OVERHEAD_BYTES))
+    )
   }
 
   hasRoomFor(bytes: number): boolean {
-    return (this.#bytes + bytes) * SPACE_FACTOR + this.writer.runCount * RUN_BYTES <= this.#roomBytes
+    return (
+      (this.#bytes + bytes) * SPACE_FACTOR + this.writer.runCount * RUN_OVERHEAD_BYTES <= this.#writableBytes
+    )
   }
 
   /**
@@ -90,7 +94,7 @@ export class SegmentOutput {
     this.hasCommitted = true
     this.conditions.clear()
     this.writer = this.#store.segments.writer(this.#options)
-    this.#roomBytes = writableBytesOf(this.#store.diskSpace())
+    this.#writableBytes = writableBytesOf(this.#store.diskSpace())
     this.#bytes = 0
   }
 

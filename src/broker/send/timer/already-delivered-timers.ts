@@ -23,8 +23,8 @@ interface AlreadyDeliveredParts {
 export class AlreadyDeliveredTimers {
   readonly #parts: AlreadyDeliveredParts
   /** The timer records delivered after the snapshot, by log offset, with their effect on the pending counts. */
-  readonly #copied = new Map<number, TimerCountChange | undefined>()
-  /** Delivered copies that RocketMQ made after the snapshot. Their originals are due before `#unmarkedEndMs`. */
+  readonly #deliveredByOffset = new Map<number, TimerCountChange | undefined>()
+  /** Timers that RocketMQ delivered after the snapshot. Their copies do not refer to the originals. */
   readonly #unmarked = new UnmarkedCopies()
   #unmarkedEndMs = 0
   readonly #record = new RecordScan()
@@ -39,7 +39,7 @@ export class AlreadyDeliveredTimers {
 
   /** Number of timers that this broker has already delivered, and that are not yet removed from the index. */
   get count(): number {
-    return this.#copied.size
+    return this.#deliveredByOffset.size
   }
 
   get hasUnmarked(): boolean {
@@ -61,11 +61,11 @@ export class AlreadyDeliveredTimers {
   /** Finds the delivered copies of timers in the log, from an offset on. */
   search(from: number): void {
     const visit = ({ physicalOffset }: RecordScan, copied: PropertyScan): void =>
-      void this.#copied.set(physicalOffset, timerCountChangeOf(copied, physicalOffset))
+      void this.#deliveredByOffset.set(physicalOffset, timerCountChangeOf(copied, physicalOffset))
     forEachCopied(this.#parts.store, SystemTopic.TIMER, from, visit, this.#unmarked)
     this.#unmarkedEndMs =
       this.#parts.store.time.wallMs(this.#parts.store.lastStoreTimestampMs) + 2 * TIMER_PRECISION_MS
-    const count = this.#copied.size
+    const count = this.#deliveredByOffset.size
     if (count > 0)
       this.#parts.log.info(
         { count, from },
@@ -74,17 +74,18 @@ export class AlreadyDeliveredTimers {
   }
 
   /** Whether a timer that is not in the index yet was already delivered. Forgets its copy. */
-  takeNew({ dueMs, physicalOffset, queueOffset }: TimerEntry): boolean {
+  claimUnindexed({ dueMs, physicalOffset, queueOffset }: TimerEntry): boolean {
     return (
-      this.#copied.delete(physicalOffset) || (queueOffset < this.#rocketmqEnd && dueMs < this.#rocketmqEndMs)
+      this.#deliveredByOffset.delete(physicalOffset) ||
+      (queueOffset < this.#rocketmqEnd && dueMs < this.#rocketmqEndMs)
     )
   }
 
-  /** Like `takeNew`, for a timer from the index. It also corrects the pending counts. */
-  take(entry: TimerEntry): boolean {
-    const weight = this.#copied.get(entry.physicalOffset)
+  /** Whether a timer from the index was already delivered. Forgets its copy, and corrects the pending counts. */
+  claimIndexed(entry: TimerEntry): boolean {
+    const weight = this.#deliveredByOffset.get(entry.physicalOffset)
     if (weight) this.#parts.counts.remove(weight, this.#parts.clock.nowMs())
-    return this.#copied.delete(entry.physicalOffset) || this.#wasCopiedByRocketmq(entry)
+    return this.#deliveredByOffset.delete(entry.physicalOffset) || this.#wasCopiedByRocketmq(entry)
   }
 
   /** Called when all timers due before this time were taken from the index. */
@@ -96,10 +97,10 @@ export class AlreadyDeliveredTimers {
    * Removes timers that are not due but already have a copy: they were rolled before a crash, as their files expired.
    */
   async dropFrom(index: TimerIndex, pause: () => Promise<void>): Promise<void> {
-    const isCopied = ({ physicalOffset }: TimerEntry): boolean => this.#copied.has(physicalOffset)
-    const entries = await index.takeWhere(isCopied, this.#copied.size, pause)
-    for (const entry of entries) this.take(entry)
-    this.#copied.clear()
+    const isCopied = ({ physicalOffset }: TimerEntry): boolean => this.#deliveredByOffset.has(physicalOffset)
+    const entries = await index.takeWhere(isCopied, this.#deliveredByOffset.size, pause)
+    for (const entry of entries) this.claimIndexed(entry)
+    this.#deliveredByOffset.clear()
   }
 
   #wasCopiedByRocketmq({ dueMs, kind, physicalOffset }: TimerEntry): boolean {
@@ -107,7 +108,7 @@ export class AlreadyDeliveredTimers {
     const bytes = this.#parts.store.localRecordAt(physicalOffset)
     const record = this.#record
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return false
-    if (!this.#unmarked.take(record, kind === TimerKind.ROLL)) return false
+    if (!this.#unmarked.claimCopyOf(record, kind === TimerKind.ROLL)) return false
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     const weight = timerCountChangeOf(this.#properties, physicalOffset)
     if (weight) this.#parts.counts.remove(weight, this.#parts.clock.nowMs())

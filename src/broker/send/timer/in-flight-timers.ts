@@ -11,7 +11,7 @@ interface InFlightTimer {
   weight: TimerCountChange | undefined
 }
 
-/** The timers taken from the index but not confirmed yet, in order, each with a token. All earlier ones are done. */
+/** The timers taken from the index whose delivery is not confirmed yet, in order. Each is identified by a token. */
 export class InFlightTimers {
   #timers: InFlightTimer[] = []
   /** Token of the first timer. */

@@ -67,7 +67,7 @@ export class TimerCheckpoints {
     await this.#state.rewriting
     await this.whenIdle()
     const { topicReader, index, isChanged, rewriting } = this.#state
-    // Do not save while timers still have to be shifted. The last snapshot remains valid then.
+    // Skip the snapshot while the index is being rewritten, as after a clock jump. The last one remains valid.
     if (topicReader && isChanged && !rewriting) await this.#save()
     index.close()
   }
@@ -114,7 +114,7 @@ export class TimerCheckpoints {
     const { confirmedEnd } = store
     this.#state.settle()
     const others = flights.entries()
-    // Keep the old offset until all copies from before startup are matched, so that a restart finds them again.
+    // Keep the old log offset until all timers delivered before startup are matched, so a restart finds them again.
     if (copies.count === 0 && !copies.hasUnmarked) this.#logOffset = confirmedEnd
     const state = {
       indexed: this.#state.topicReader?.next ?? 0,

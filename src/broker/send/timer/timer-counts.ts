@@ -17,7 +17,7 @@ export interface TimerCountChange {
 }
 
 interface KeptCount extends TimerCount {
-  /** No counted record is after this log offset. */
+  /** No timer record in this count is after this log offset. A later topic deletion therefore voids the whole count. */
   readonly lastAt: number
 }
 

@@ -38,9 +38,9 @@ export class TimerDelivery {
   /** The pending count change caused by the last `deliver`; undefined if a recall has already counted it. */
   weight: TimerCountChange | undefined
   /** Keys of recalled messages, by their TIMER_OUT_MS. */
-  readonly #deleted = new Map<number, Set<string>>()
-  /** Monotonic time at which the last key of each TIMER_OUT_MS was added. */
-  readonly #deletedMs = new Map<number, number>()
+  readonly #recalledKeys = new Map<number, Set<string>>()
+  /** When the last recall key was added for each due time (TIMER_OUT_MS), in monotonic time. */
+  readonly #lastRecallMs = new Map<number, number>()
   /** How much later than its TIMER_OUT_MS a message can be due, because clock jumps shift delayed messages. */
   #lateMsMax = 0
 
@@ -66,16 +66,16 @@ export class TimerDelivery {
 
   /** Keys of recalled messages that are not due yet. */
   get deleted(): [number, string[]][] {
-    return [...this.#deleted].map(([outMs, keys]) => [outMs, [...keys]])
+    return [...this.#recalledKeys].map(([outMs, keys]) => [outMs, [...keys]])
   }
 
   isDeleted(outMs: number, key: string): boolean {
-    return this.#deleted.get(outMs)?.has(key) === true
+    return this.#recalledKeys.get(outMs)?.has(key) === true
   }
 
   /** Restores the keys of recalled messages from a snapshot. */
   restoreDeleted(deleted: Iterable<readonly [number, readonly string[]]>): void {
-    for (const [outMs, keys] of deleted) for (const key of keys) this.#addDeleted(outMs, key)
+    for (const [outMs, keys] of deleted) for (const key of keys) this.#addRecalledKey(outMs, key)
   }
 
   clockSet(byMs: number): void {
@@ -115,8 +115,8 @@ export class TimerDelivery {
       this.#store.localRecordAt(physicalOffset)
     const record = this.#record
     const isThere = bytes && record.read(bytes, 0, bytes.length, physicalOffset) === 'message'
-    // Files with waiting messages are kept, so another master has delivered this one since the snapshot. Only a full
-    // disk deletes them earlier, and `Retention` reports that.
+    // The record has expired. Files with waiting messages are kept, so another master has delivered it, unless a full
+    // disk has deleted it, which `Retention` reports.
     if (!isThere && physicalOffset < this.#store.expiredEnd) return undefined
     if (!isThere) return this.#skipUndeliverable(entry, this.#reportMissing(entry))
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
@@ -162,11 +162,11 @@ export class TimerDelivery {
    */
   #recordRecall(kind: TimerEntry['kind'], outMs: number): boolean {
     const isLate = kind === TimerKind.ROLL && outMs < this.#clock.nowMs()
-    // Apply an overdue recall now: rolling it after a long downtime would put it behind its message.
+    // Apply an overdue recall now. Storing it again, as after a long downtime, would put it behind its message.
     const isDeletion = kind === TimerKind.DELETE || (isLate && this.#properties.find(RECALL_PROPERTY) >= 0)
     if (!isDeletion) return false
     if (!isLate) this.#dropPastRecalls(outMs)
-    this.#addDeleted(
+    this.#addRecalledKey(
       outMs,
       recallKeyOf(
         this.#properties.optionalText(RECALL_PROPERTY) ?? '',
@@ -182,18 +182,18 @@ export class TimerDelivery {
    */
   #dropPastRecalls(outMs: number): void {
     const monoMs = this.#clock.monoMs()
-    for (const [passedMs, deletedMs] of this.#deletedMs) {
+    for (const [passedMs, deletedMs] of this.#lastRecallMs) {
       if (passedMs >= outMs - TIMER_PRECISION_MS - this.#lateMsMax || monoMs - deletedMs < RECALL_KEY_MS_MIN)
         continue
-      this.#deleted.delete(passedMs)
-      this.#deletedMs.delete(passedMs)
+      this.#recalledKeys.delete(passedMs)
+      this.#lastRecallMs.delete(passedMs)
     }
   }
 
-  #addDeleted(outMs: number, key: string): void {
-    const keys = this.#deleted.get(outMs) ?? new Set<string>()
-    this.#deleted.set(outMs, keys.add(key))
-    this.#deletedMs.set(outMs, this.#clock.monoMs())
+  #addRecalledKey(outMs: number, key: string): void {
+    const keys = this.#recalledKeys.get(outMs) ?? new Set<string>()
+    this.#recalledKeys.set(outMs, keys.add(key))
+    this.#lastRecallMs.set(outMs, this.#clock.monoMs())
   }
 
   #deliverChanges(outMs: number): CopyChanges | 'deleted' | undefined {
@@ -201,7 +201,7 @@ export class TimerDelivery {
     const queueId = Number(this.#properties.optionalText(PropertyName.REAL_QID) ?? Number.NaN)
     if (topic === undefined || !Number.isInteger(queueId) || queueId < 0) return undefined
     const uniqueKey = this.#properties.optionalText(PropertyName.UNIQ_KEY) ?? ''
-    const deleted = this.#deleted.get(outMs)
+    const deleted = this.#recalledKeys.get(outMs)
     if (deleted && isRecalled(deleted, topic, uniqueKey)) return 'deleted'
     return this.#copyChanges(topic, queueId, [])
   }

@@ -77,7 +77,7 @@ export class TimerDispatch implements AppendWaiter {
     const turnMs = store.time.wallMs(store.nextStoreTimestampMs)
     // Reading the time may have revealed a clock jump, which starts a rewrite of the index.
     if (this.#state.rewriting) return
-    // Do not pass the unread part of the timer topic, because it may have the recall of a due message.
+    // Deliver only up to the time to which the timer topic is read, because the rest may recall a due message.
     const nowMs = Math.min(turnMs, topicReader?.readUntilMs ?? 0)
     const next = this.#takeUntil(nowMs, tokens)
     if (tokens.length > 0) return
@@ -87,7 +87,7 @@ export class TimerDispatch implements AppendWaiter {
     }
     if (next === 'absent') this.#loadThen(index.load(), () => undefined, tokens)
     else if (next) this.#sleep(Math.max(next.dueMs + 1 - turnMs, 1))
-    // Wake up again later, so that RocketMQ's copies can be forgotten.
+    // Wake up again later, to free the records of timers that RocketMQ had delivered before this startup.
     else if (copies.hasUnmarked) this.#sleep(SLEEP_MS_MAX)
   }
 
@@ -97,13 +97,13 @@ export class TimerDispatch implements AppendWaiter {
     while (tokens.length < TURN_COUNT_MAX && flights.bytes < IN_FLIGHT_BYTES_MAX) {
       if (!index.isLoaded) return 'absent'
       const { first } = index
-      // Wait until the millisecond `dueMs` has ended: the message arrived partway through its first millisecond.
+      // Wait until the millisecond `dueMs` has ended, or a delay could be up to 1 ms too short.
       if (!first || first.dueMs >= nowMs) {
         copies.takenUntil(nowMs)
         return first
       }
-      index.take()
-      if (!copies.take(first)) tokens.push(flights.begin(first))
+      index.removeFirst()
+      if (!copies.claimIndexed(first)) tokens.push(flights.begin(first))
     }
     return undefined
   }

@@ -70,7 +70,7 @@ export class TimerIndexRewriter {
     this.#state.rewriting ??= this.#rewriteWhenIdle()
   }
 
-  /** Removes the timers from the index that were already rolled before a crash. */
+  /** Removes from the index the timers whose records were already stored again before a crash. */
   dropOldCopies(): void {
     this.#hasOldCopies = true
     this.#state.rewriting ??= this.#rewriteWhenIdle()
@@ -86,7 +86,7 @@ export class TimerIndexRewriter {
   /** Changes the index as soon as no other operation uses it. No operation begins meanwhile. */
   async #rewriteWhenIdle(): Promise<void> {
     let isDone = false
-    // Yield first: the caller may have noticed the change just before a save or merge, which must finish.
+    // Yield first, so that an index save or merge that the caller is just starting is seen and awaited.
     await Promise.resolve()
     while (!isDone && !this.#state.scope.isClosed) {
       await this.#checkpoints.whenIdle()
@@ -101,7 +101,7 @@ export class TimerIndexRewriter {
     this.#onRewritten()
   }
 
-  /** Cancels a roll on a full disk, where waiting would stop the indexing. `retainFrom` requests it again. */
+  /** Gives up storing expiring timers again on a full disk, where waiting would stop indexing. Retried later. */
   #cancelRoll(): boolean {
     if (this.#isClockSet || this.#hasOldCopies || this.#rebuild || !this.#state.mustDrain()) return false
     this.#expiringEnd = 0
@@ -114,7 +114,7 @@ export class TimerIndexRewriter {
     try {
       this.#rebuild?.()
       this.#rebuild = undefined
-      if (this.#isClockSet) await this.#followClock()
+      if (this.#isClockSet) await this.#shiftAfterClockJump()
       if (this.#expiringEnd > 0) await this.#rollExpiring()
       if (this.#hasOldCopies) {
         this.#hasOldCopies = false
@@ -128,7 +128,7 @@ export class TimerIndexRewriter {
     return !this.#isClockSet && this.#expiringEnd === 0 && !this.#rebuild
   }
 
-  async #followClock(): Promise<void> {
+  async #shiftAfterClockJump(): Promise<void> {
     const byMs = this.#pendingShiftMs
     await this.#state.index.clockSet(byMs, () => this.#state.endOfTurn())
     this.#pendingShiftMs -= byMs
@@ -139,7 +139,7 @@ export class TimerIndexRewriter {
   async #rollExpiring(): Promise<void> {
     const { clock, index, log } = this.#state
     const before = this.#expiringEnd
-    // Clear the request first. After an error, the next `retainFrom` call repeats it.
+    // Clear the request first. After an error, the next retention check makes it again.
     this.#expiringEnd = 0
     const isExpiring = ({ physicalOffset }: TimerEntry): boolean => physicalOffset < before
     const entries = await index.takeWhere(isExpiring, EXPIRING_MAX, () => this.#state.endOfTurn())

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
-import { ownOffsetOf, RecordScan } from '../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
 import { timerEntryOf } from './timer-message.ts'
@@ -15,7 +15,7 @@ it('timerEntryOf moves a delay with the clock, even if this call is the first to
   const bytes = queue && store.recordOf(queue, 0)
   assert.ok(bytes)
   const record = new RecordScan()
-  record.read(bytes, 0, bytes.length, ownOffsetOf(bytes))
+  record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes))
   const properties = new PropertyScan()
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
   const dueMs = (): number => timerEntryOf(record, properties, store.time, 86_400_000)?.dueMs ?? 0

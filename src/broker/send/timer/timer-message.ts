@@ -111,7 +111,7 @@ export function timerEntryOf(
   const place = { queueOffset, physicalOffset, bytes }
   const waitMs = outMs - storedMs
   if (waitMs >= rollWindowMs) {
-    // Roll after half the window if the remaining wait would otherwise be very short.
+    // Store the timer again after half the roll window if, after a whole one, very little of its wait would remain.
     const isNearlyTwo = waitMs - rollWindowMs < rollWindowMs / 3
     const rollMs = isNearlyTwo ? rollWindowMs / 2 : rollWindowMs
     return { ...place, dueMs: storedMs + rollMs, kind: TimerKind.ROLL }
@@ -121,7 +121,7 @@ export function timerEntryOf(
     return { ...place, dueMs: outMs, kind: TimerKind.DELETE }
   const latestMs = outMs + TIMER_PRECISION_MS
   const exactMs = deliverMsOf(properties, storedMs) ?? latestMs
-  // The delay of a rolled or RocketMQ-written record does not count from its store time, so check the result.
+  // Use the exact time only if it is in the due second: a rewritten or RocketMQ record's delay began earlier.
   const isOfSecond = exactMs > outMs && exactMs <= latestMs
   const kind = asksForDelay(properties) ? TimerKind.DELIVER_AFTER : TimerKind.DELIVER
   return { ...place, dueMs: isOfSecond ? exactMs : latestMs, kind }

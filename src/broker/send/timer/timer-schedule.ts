@@ -66,7 +66,7 @@ export class TimerSchedule implements BrokerFeature {
   }
 
   /**
-   * Like `upcoming`, but includes all timers stored before the call, even those that are being rolled.
+   * Yields all waiting timers in due order, even those not indexed yet or being stored again.
    * @throws MqError shuttingDown
    */
   async *waiting(): AsyncGenerator<TimerEntry> {
@@ -107,7 +107,7 @@ export class TimerSchedule implements BrokerFeature {
         this.#restore(queue, true)
       })
     this.#parts.arrivals.follow(queue, () => this.#indexNewTimers())
-    // A position in the future means that the clock was set back while the broker was down.
+    // If the timer index has advanced beyond the present time, the clock was set back while the broker was down.
     if (index.position.dueMs > clock.nowMs()) this.clockSet(0)
     this.#indexNewTimers()
     this.#dispatch.run()
@@ -129,7 +129,7 @@ export class TimerSchedule implements BrokerFeature {
     const pause = (): Promise<void> => new Promise((resolve) => clock.endOfTurn(resolve))
     places.push(await index.firstRecordAt(pause))
     const first = places.reduce((lowest, place) => Math.min(lowest, place), minOffset)
-    // With a retention of 0, every file expires at once, so roll the messages only at their usual time.
+    // With a retention of 0, every file expires at once, so store waiting timers again only at their planned time.
     if (first < minOffset && store.settings.retention.fileReservedHours > 0) this.#roll(first, minOffset)
     return first
   }
@@ -139,7 +139,7 @@ export class TimerSchedule implements BrokerFeature {
     return [...this.#parts.policies.topics()].some((topic) => this.#isDurable(topic))
   }
 
-  /** Whether timers that must survive a full disk are waiting. Exact once all are indexed. Only for a master. */
+  /** Whether timers that must survive a full disk are waiting. Valid only at a master that has indexed all timers. */
   get hasWaitingDurableTimers(): boolean {
     if (!this.usesDurableTimers) return false
     const { end, indexed } = this.progress
@@ -160,7 +160,7 @@ export class TimerSchedule implements BrokerFeature {
     return store.refusal !== undefined && (!store.deletesForSpace || this.hasWaitingDurableTimers)
   }
 
-  /** Rolls expiring timers. On a full disk, it rolls one file at a time, and only if most timers are delivered. */
+  /** Stores expiring timers again. On a full disk it does one log file at a time, and only if most are delivered. */
   #roll(first: number, end: number): void {
     const { log, queues } = this.#state.store
     if (!this.#state.mustDrain()) {
@@ -221,7 +221,7 @@ export class TimerSchedule implements BrokerFeature {
 
   readonly #addToIndex = (entry: TimerEntry, weight: TimerCountChange | undefined): void => {
     const { clock, copies, counts, index } = this.#state
-    if (copies.takeNew(entry)) return
+    if (copies.claimUnindexed(entry)) return
     index.add({ ...entry, dueMs: this.#indexRewriter.indexedMsOf(entry) })
     this.#parts.counters.timersIn++
     if (!weight) return

@@ -49,7 +49,7 @@ function encode(snapshot: TimerSnapshot): Buffer {
     dueMs: done.dueMs,
     queueOffset: done.queueOffset,
     deleted: recalls.map(({ outMs, deletes }) => `${outMs}:${deletes}`),
-    // The topics are a separate field, so that earlier releases can ignore them.
+    // Store the recalls' topics in a separate field, so that earlier releases can ignore them.
     deletedIn: recalls.length > 0 ? recalls.map(({ topic }) => topic) : undefined,
     counts: counts.map(({ topic, count, changedMs }) => `${count}:${changedMs}:${topic}`),
   })
@@ -87,7 +87,7 @@ function decode(content: Buffer): TimerSnapshot {
   }
 }
 
-/** Verifies a timer index file. A run that the snapshot does not list passes: it is being written or deleted. */
+/** Verifies a timer index file. One that the snapshot does not list is being written or deleted, and is skipped. */
 function* checkFile(disk: Disk, path: string): ReadSteps<boolean> {
   const name = basename(path)
   const content = readOrEmptyIfDamaged(disk, `${dirname(path)}/snapshot`)

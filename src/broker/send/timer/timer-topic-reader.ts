@@ -26,12 +26,12 @@ export class TimerTopicReader {
   readonly #found = new FoundRecords()
   readonly #properties = new PropertyScan()
   /** Queue offset of the next message. */
-  #next: number
+  #nextQueueOffset: number
   /** Store time of the last message that was read. */
   #readUntilMs = 0
   /** Whether the next read is limited to one record, because the last one found a damaged record. */
   #readsSingleRecord = false
-  /** Whether to repair the record at `#next` before the next read. */
+  /** Whether the next record is damaged, and must be repaired before the next read. */
   #needsRepair = false
 
   constructor(parts: {
@@ -49,11 +49,11 @@ export class TimerTopicReader {
     this.#reader = parts.store.makeReader(TURN_COUNT_MAX)
     this.#time = parts.store.time
     this.#rollWindowMs = parts.rollWindowMs
-    this.#next = parts.next
+    this.#nextQueueOffset = parts.next
   }
 
   get next(): number {
-    return this.#next
+    return this.#nextQueueOffset
   }
 
   /** All messages stored before this time were read; ms since 1970. Infinity if there is nothing left to read. */
@@ -63,12 +63,12 @@ export class TimerTopicReader {
 
   /** Log offset of the next message; undefined if there is nothing left to read. */
   get firstRecordAt(): number | undefined {
-    return this.#store.entryAudit.entry(this.#queue, Math.max(this.#next, this.#queue.localStart))
+    return this.#store.entryAudit.entry(this.#queue, Math.max(this.#nextQueueOffset, this.#queue.localStart))
       ?.physicalOffset
   }
 
   get hasMore(): boolean {
-    return this.#next < this.#queue.maxOffset
+    return this.#nextQueueOffset < this.#queue.maxOffset
   }
 
   /**
@@ -77,10 +77,10 @@ export class TimerTopicReader {
    * @returns false if data must be loaded first
    */
   read(take: (entry: TimerEntry, weight: TimerCountChange | undefined) => void): boolean {
-    this.#next = Math.max(this.#next, this.#queue.localStart)
+    this.#nextQueueOffset = Math.max(this.#nextQueueOffset, this.#queue.localStart)
     if (!this.hasMore) return true
     const request = {
-      queueOffset: this.#next,
+      queueOffset: this.#nextQueueOffset,
       countMax: this.#readsSingleRecord ? 1 : TURN_COUNT_MAX,
       bytesMax: TURN_BYTES_MAX,
       filter: undefined,
@@ -89,29 +89,29 @@ export class TimerTopicReader {
     if (status === 'loading') return false
     if (status === 'FOUND' && !this.#takeFound(take)) return this.#handleDamaged()
     this.#readsSingleRecord = false
-    this.#next = Math.max(this.#next, this.#reader.nextBeginOffset)
+    this.#nextQueueOffset = Math.max(this.#nextQueueOffset, this.#reader.nextBeginOffset)
     return true
   }
 
-  /** @throws the disk's error */
+  /** Loads the next timer records from the disk. @throws the disk's error */
   async load(): Promise<void> {
     if (!this.#needsRepair) return this.#reader.load()
     this.#needsRepair = false
-    return this.#store.repair(this.#queue, this.#next)
+    return this.#store.repair(this.#queue, this.#nextQueueOffset)
   }
 
-  /** @returns false if a record cannot be read; it is at `#next` or after it */
+  /** Passes the timers that were read to `take`. @returns false if a record cannot be read */
   #takeFound(take: (entry: TimerEntry, weight: TimerCountChange | undefined) => void): boolean {
     const found = this.#found
     const { record } = found
-    found.copy(this.#reader.slices, this.#queue, this.#next)
+    found.copy(this.#reader.slices, this.#queue, this.#nextQueueOffset)
     let kind = found.next()
     for (; kind === 'message'; kind = found.next()) {
       this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
       const entry = timerEntryOf(record, this.#properties, this.#time, this.#rollWindowMs())
       if (entry) take(entry, timerCountChangeOf(this.#properties, record.physicalOffset))
       else this.#skipUndeliverable({ queueOffset: record.queueOffset, reason: 'the message has no due time' })
-      this.#next = record.queueOffset + 1
+      this.#nextQueueOffset = record.queueOffset + 1
       this.#readUntilMs = record.storeTimestampMs
     }
     return kind === 'end'
@@ -123,9 +123,9 @@ export class TimerTopicReader {
    */
   #handleDamaged(): boolean {
     if (!this.#readsSingleRecord) this.#readsSingleRecord = true
-    else if (this.#store.isRecordLost(this.#queue, this.#next)) {
+    else if (this.#store.isRecordLost(this.#queue, this.#nextQueueOffset)) {
       this.#counters.skipped++
-      this.#next++
+      this.#nextQueueOffset++
       this.#readsSingleRecord = false
     } else this.#needsRepair = true
     return !this.#needsRepair

@@ -16,7 +16,7 @@ const REPEAT_IDLE_MS = 60_000
 /** An audit entry counts repeated events for at most this long. */
 const ENTRY_MS_MAX = 3_600_000
 
-/** Per category: how many entries can count repeats at the same time. Each takes more than 1 KiB of memory. */
+/** Per audit category: how many entries can be counting repeated events at once. Each takes over 1 KiB of memory. */
 const OPEN_ENTRIES_MAX = { changes: 0, messages: 100, refusals: 1000 } as const
 
 /** Beyond this many open entries for refused requests, further refusals are only counted per client address. */
@@ -40,7 +40,7 @@ const SUMMARY_FIELDS = {
 /** Selects a page of entries. */
 export interface AuditQuery extends AuditFilter {
   readonly part: AuditPart
-  /** The search ends at this number of entries. The page can have more. */
+  /** The search stops once it has this many entries. The page can have more, because whole chunks are read. */
   readonly countMax: number
   readonly cursor?: string | undefined
   /** Redacts what the reader may not see. The filter runs on the redacted entry, so it reveals nothing hidden. */
@@ -57,7 +57,7 @@ export const AUDIT_FOLDER = new StoreFile('ternmq/audit/', {
 export class AuditLog {
   readonly #categories: Readonly<Record<AuditPart, AuditCategoryLog>>
   readonly #clock: Clock
-  #count = 0
+  #entrySerial = 0
 
   constructor(parts: Omit<LineFilesParts, 'name'>) {
     const { clock } = parts.host
@@ -74,7 +74,7 @@ export class AuditLog {
    */
   add(event: AuditEvent, kind: 'changes' | 'messages'): void {
     const { changes, messages, refusals } = this.#categories
-    if (event.outcome !== 'ok') this.#merge(refusals, this.#refusalOf(event))
+    if (event.outcome !== 'ok') this.#merge(refusals, this.#summarizeIfTooMany(event))
     else if (kind === 'messages') this.#merge(messages, event)
     else changes.files.add(this.#entryOf(event))
   }
@@ -105,11 +105,11 @@ export class AuditLog {
     await Promise.all(Object.values(this.#categories).map((part) => part.close()))
   }
 
-  #refusalOf(event: AuditEvent): AuditEvent {
+  #summarizeIfTooMany(event: AuditEvent): AuditEvent {
     const { open } = this.#categories.refusals
     if (open.size < DETAILED_REFUSALS_MAX || open.has(repeatKeyOf(event))) return event
     const summed = { ...event, ...SUMMARY_FIELDS }
-    // Two slots stay free for the summary entries that have no address.
+    // Keep two places free for the entries that sum up refused requests from all further addresses.
     return open.size < OPEN_ENTRIES_MAX.refusals - 2 || open.has(repeatKeyOf(summed))
       ? summed
       : { ...summed, address: '' }
@@ -123,7 +123,7 @@ export class AuditLog {
   #entryOf({ address, details, outcome, request, subject, user, via }: AuditEvent): AuditEntry {
     const atMs = this.#clock.nowMs()
     return {
-      id: `${atMs}-${++this.#count}`,
+      id: `${atMs}-${++this.#entrySerial}`,
       atMs,
       lastMs: atMs,
       count: 1,
@@ -219,7 +219,7 @@ function entryOf({ count, first, lastMs }: OpenAuditEntry): AuditEntry {
   return { ...first, count, lastMs }
 }
 
-/** The key under which repeats are counted. Details count only for refusals, as reads differ in their offsets. */
+/** The key under which repeated events are counted. It omits the details of reads, whose offsets always differ. */
 function repeatKeyOf({ address, details, outcome, request, subject, user, via }: AuditEvent): string {
   const reason = outcome === 'ok' ? '' : truncateText(details, DETAILS_LENGTH_MAX)
   return JSON.stringify([

@@ -16,9 +16,9 @@ export class CatalogueApplier {
   readonly #durable: CatalogueDurability
   readonly #slices: WorkSlices
   #log: EntryLog | undefined
-  /** The entries of `#log` up to this revision are applied, replaced, or in `#failed`. */
+  /** The catalogue entries up to this revision are applied, superseded, or kept for a retry. */
   #cursor = 0
-  /** Entries that could not be applied. They block only `applied`: a broken topic must not delay a revocation. */
+  /** Entries to retry. Later ones are still applied, so that a broken topic cannot delay a revoked permission. */
   #failed: Entry[] = []
   #isRunning = false
 
@@ -30,7 +30,7 @@ export class CatalogueApplier {
     void this.#run()
   }
 
-  /** Whether entries wait to be applied. An incomplete catalogue copy must wait, as it can lack an entry's dispute. */
+  /** Whether entries can be applied now. An incomplete catalogue copy waits, as it may hide a key's conflict. */
   get #hasWork(): boolean {
     const { applied, log } = this.#broker.catalogue.table
     return !this.#broker.scope.isClosed && log.isConsistent && applied < log.position.revision
@@ -66,7 +66,7 @@ export class CatalogueApplier {
     catalogue.table.setApplied(position.revision)
   }
 
-  /** Returns the current entries to apply for these changes. A resolved dispute adds the entry of its key. */
+  /** Returns the entries to apply for these changes. A resolved conflict over a key adds that key's entry. */
   #entriesToApply(log: EntryLog, entries: readonly Entry[]): Entry[] {
     const present = entries.flatMap(({ key, kind }) => [
       log.entry(kind, key),
@@ -101,7 +101,7 @@ export class CatalogueApplier {
     return failed
   }
 
-  /** Applies entries in bulk where a section can. After an error, applying them one by one finds the cause. */
+  /** Applies entries in bulk if their kind supports it. After an error, applying them one by one finds the cause. */
   async #applyTogether(entries: readonly Entry[]): Promise<void> {
     for (const [name, section] of this.#broker.catalogue.sections) {
       const keys = section.applyTogether ? entries.flatMap(({ key, kind }) => (kind === name ? key : [])) : []

@@ -30,7 +30,7 @@ export class CatalogueServer {
   readonly #durable: CatalogueDurability
   readonly #random: Random
   #epoch: string | undefined
-  /** Before this revision, there cannot be enough tombstones to prune. */
+  /** The catalogue revision before which pruning is skipped, because there cannot be enough tombstones yet. */
   #pruneAt = 0
 
   constructor(broker: CatalogueHolder) {
@@ -120,7 +120,7 @@ export class CatalogueServer {
     return `the copy has a revision ${head} that the catalogue at ${group} lacks, as after a restore of ${group}`
   }
 
-  /** Whether the catalogue copy at this position is ahead of this one. A copy abandoned by `takeOver` is not. */
+  /** Whether another catalogue copy at this position is ahead of this one. One that a new keeper dropped is not. */
   isBehind({ epoch, head }: CataloguePosition): boolean {
     const { position, table } = this.#catalogue
     return epoch === position.epoch ? head > position.head : !table.log.entry(EPOCH_KIND, epoch)

@@ -27,7 +27,7 @@ export class CatalogueTable implements LargeMetadataTable {
   applied = 0
   /** Set by a restore from a backup, until the broker group's leader has found its cluster. */
   isRestored = false
-  /** Set by a restore that could not decrypt some entries, until this catalogue copy is replaced. */
+  /** Set by a restore that could not decrypt some catalogue entries. Cleared when this copy is replaced. */
   lacksSecrets = false
   onChange: (text: string) => void = () => undefined
   beforeSet: () => void = () => undefined
@@ -38,7 +38,7 @@ export class CatalogueTable implements LargeMetadataTable {
     this.#onUpdated = onMoved
   }
 
-  /** The position from which to fetch the next catalogue page. It always has the epoch, which the keeper checks. */
+  /** The position from which to fetch the next catalogue page. It has the epoch, so that divergence is detected. */
   get fetchFrom(): CataloguePosition {
     return this.lacksSecrets ? { ...this.log.position, revision: 0 } : this.log.position
   }

@@ -114,7 +114,7 @@ export class Catalogue implements BrokerFeature {
     return isMet()
   }
 
-  /** Resolves when the current `hold` ends. Undefined if there is none. */
+  /** Resolves when the exclusive work that blocks catalogue changes at this broker ends. Undefined if there is none. */
   get held(): Promise<unknown> | undefined {
     return this.#hold
   }

@@ -5,7 +5,7 @@ export interface CatalogueSection<Value> extends JoinRules<Value> {
   readonly kind: EntryKind<Value>
   /** The keys for which this broker's tables have a value. */
   keys(): Iterable<string>
-  /** Whether the tables have only a new store's content. Asked only while the log is empty. Default: no keys exist. */
+  /** Whether the tables hold only a new store's defaults. Called only with an empty log. Default: they have no key. */
   isBlank?(): boolean
   /** Returns the value that this broker's tables have for a key. */
   local(key: string): Value | undefined
@@ -25,9 +25,9 @@ export interface CatalogueSection<Value> extends JoinRules<Value> {
 interface JoinRules<Value> {
   /** Returns the fields that must be equal at all broker groups. Default: all. */
   compared?(value: Value): object
-  /** Like `keys` and `local`, but with default values. Those are not imported, but must not be overwritten. */
+  /** The tables' keys and values including defaults. Joining does not import defaults, but must not overwrite them. */
   readonly withDefaults?: { keys(): Iterable<string>; local(key: string): Value | undefined }
-  /** For kinds that need not exist at every broker group. Without it, a missing value counts as a difference. */
+  /** Set for items that need not exist at every broker group. Otherwise a joining group that lacks one conflicts. */
   readonly placement?: {
     /** Whether an entry places the item at this broker group. */
     isHere(value: Value): boolean
@@ -37,7 +37,7 @@ interface JoinRules<Value> {
      */
     merge(recorded: Value | undefined, local: Value, prevails: boolean): Value
   }
-  /** Why this broker group cannot give up its version of a disputed key, if it cannot. */
+  /** Why this broker group cannot give up its own value of a key that conflicts with the catalogue, if it cannot. */
   obstacle?(key: string): string | undefined
   /** Called before the broker group leaves its catalogue. The tables must work without it afterwards. */
   forget?(): Promise<void> | void

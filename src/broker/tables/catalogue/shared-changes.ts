@@ -12,7 +12,7 @@ const RETRY_MS = 100
 export interface KeeperLink {
   /** Returns the latest revision (`CatalogueServer.head`). The local copy catches up separately. */
   head(): Promise<number>
-  /** See `CatalogueServer.commit`. If the outcome is unknown, it must throw MqError timeout instead of retrying. */
+  /** Commits writes unless their reads are outdated. An unknown outcome must throw MqError timeout, without a retry. */
   commit(commit: Commit): Promise<CommitResult>
   reach(revision: number, reach: Exclude<ApplyScope, 'here'>): Promise<unknown>
 }
@@ -53,7 +53,7 @@ export class SharedChanges {
     throw new MqError('busy', 'others keep changing the same entries of the catalogue. Nothing was changed')
   }
 
-  /** Commits. After an unknown outcome it retries only if `guardsOf` is not empty, so it is recorded at most once. */
+  /** Commits a change at most once: after an unknown outcome, it retries only if a repetition would conflict. */
   async #commit(commit: Commit, untilMs: number): Promise<CommitResult> {
     let doubt: unknown
     for (;;) {
@@ -67,7 +67,7 @@ export class SharedChanges {
         if (!(await this.#mayRetry(error, untilMs, commit))) throw doubt ?? error
       }
     }
-    // The outcome stays unknown: another change has overwritten either this one or what it has read.
+    // Whether the first attempt committed stays unknown: another change has overwritten its writes or its reads.
     throw doubt
   }
 
@@ -144,7 +144,7 @@ export class SharedChanges {
   }
 }
 
-/** The reads whose keys a commit also writes. Once the commit is recorded, they make a repetition conflict. */
+/** Returns a commit's reads of keys that it also writes. They make a second attempt conflict if the first succeeded. */
 function guardsOf({ reads, writes }: Commit): KeyRead[] {
   return reads.filter((read) => writes.some(({ key, kind }) => key === read.key && kind === read.kind))
 }

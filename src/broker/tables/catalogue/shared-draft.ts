@@ -20,7 +20,7 @@ export class SharedDraft implements CatalogueDraft {
 
   get commit(): Commit {
     const isNew = ({ key, kind, text }: EntryWrite): boolean =>
-      // Always write a deletion: it also removes what brokers have created on their own since the last one.
+      // Write a deletion even if the entry is gone: it also removes what brokers have created on their own since.
       text === undefined || text !== this.#log.entry(kind, key)?.text
     const writes = [...this.#writes.values()].filter(isNew)
     return { position: this.#log.position, reads: [...this.#reads.values()], writes }

@@ -19,7 +19,7 @@ export interface SpaceHolder {
   readonly name: string
   /** Estimated disk use. A message can count for several holders. */
   readonly bytes: number
-  /** The words of the command that frees the space, without quotes. A `--` before the last one is shown only if necessary. */
+  /** The words of the CLI command that frees the space, unquoted. A `--` before the last is shown only if needed. */
   readonly command: readonly string[]
   /** The vhost or topics on which a user needs rights to see the name. If unset, `Get` on the cluster is enough. */
   readonly owner?: { readonly vhost: string } | { readonly topics: readonly string[] }
@@ -53,7 +53,7 @@ export interface BrokerFeature extends DeletionListener {
   start?(takeover: Takeover): void
   /** Called when the wall clock has jumped. Stored times must move by the same amount. */
   clockSet?(byMs: number): void
-  /** Whether `clockSet` is also called at a replica. Times in replicated tables are moved only by the master. */
+  /** Whether replicas notify this feature of clock jumps too. Times in replicated tables move only at the master. */
   readonly hasOwnTimes?: boolean
   /** Called when an admin sets or deletes the offset of a group. */
   offsetReplaced?(group: string, queue: TopicQueue): void

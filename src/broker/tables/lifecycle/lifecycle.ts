@@ -15,7 +15,7 @@ import type { Metadata } from '../metadata/metadata.ts'
 import { type MaybeLeader, syncRaftJournal } from '../metadata/raft-sync.ts'
 import type { BrokerFeature } from './broker-feature.ts'
 
-/** Interval between sync attempts. It is long because, on a full disk, each one creates journals and logs warnings. */
+/** Interval between attempts to sync the tables. Long, as on a full disk each creates journals and warnings. */
 const SYNC_RETRY_MS = 1000
 
 /** The parts of a broker that its lifecycle uses. */
@@ -138,7 +138,7 @@ export class Lifecycle {
    * @returns false after the time, or if the broker closes
    */
   async syncTables(withinMs: number): Promise<boolean> {
-    const isSynced = this.#parts.metadata.syncTest()
+    const isSynced = this.#parts.metadata.durabilityCheck()
     const isOver = (): boolean => this.#parts.scope.isClosed || isSynced()
     for (let leftMs = withinMs; leftMs > 0 && !isOver(); leftMs -= SYNC_RETRY_MS) {
       this.#parts.metadata.ensureSynced()
@@ -200,7 +200,7 @@ export class Lifecycle {
     }
     for (const feature of this.#features) {
       feature.start?.(takeover)
-      // Add it only after a successful start, because a feature whose start has failed has no state to save.
+      // Register the feature for `stop` only after it has started. One whose start has failed has no state to save.
       this.#started.push(feature)
     }
     this.#parts.history.tookOver((withinMs) => this.syncAllTables(withinMs))

@@ -7,7 +7,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 /** Separates group and topic in a deletion mark's name. No topic name contains it. */
 const SEPARATOR = '++'
 
-/** Longer mark names are hashed, because the store looks for a folder with the name of each mark. */
+/** Longer deletion mark names are hashed, because the store also uses each as a folder name. */
 const MARK_LENGTH_MAX = 127
 
 /** What a deletion mark applies to: a topic, a group's pull retries, or a group's retries of one topic. */
@@ -53,7 +53,7 @@ export class DeletionMarks {
   }
 
   /**
-   * Like `ofTopic`, for messages waiting to be delivered there. Returns 0 for a retry topic, which can have been
+   * The deletion mark of the topic to which waiting messages go. Returns 0 for a retry topic, which can have been
    * deleted for another group that shares its name, or only because it was empty.
    */
   ofDestination(topic: string): number {

@@ -69,8 +69,8 @@ export class JournalTwins {
   }
 
   /**
-   * Deletes twins. Sync `dir` before deleting their journals, or startup could restore those. @returns whether any
-   * existed
+   * Deletes the chosen twins; returns whether any existed. Sync before deleting their journals, or startup restores
+   * those.
    */
   delete(isChosen: (name: string) => boolean): boolean {
     const names = journalsIn(this.#host.disk, this.#dir).filter(isChosen)

@@ -9,7 +9,7 @@ import type { TableCodec } from './table-codec.ts'
 /** Returns the topic or consumer group to which an entry belongs. `'key'` means that the key is that name. */
 type EntryOwnerOf<Value, Key> = ((key: Key, value: Value) => string) | (Key extends string ? 'key' : never)
 
-/** Declares a `KeyedTable`. Fields without a comment are described in `JournaledTable`. */
+/** Declares a `KeyedTable`: its file, journal format and replication. */
 export interface TableSpec<Value, Key = string> {
   readonly fileName: string
   readonly about?: string | undefined

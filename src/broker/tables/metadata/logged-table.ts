@@ -15,7 +15,7 @@ const PROGRESS_KEY = 'progress'
 export interface LogEnd {
   /** Whether confirmed messages may be missing. */
   readonly mayHaveLost: boolean
-  /** The last epoch that began with `mayHaveLost`, or 0. It survives a takeover that stores nothing. */
+  /** The last log epoch that began after a possible loss of confirmed messages, or 0. Later takeovers still see it. */
   readonly lossEpoch: number
   /** Whether confirmed messages were unsynced, so that they may be missing if the machine has rebooted since. */
   readonly isUnsynced: boolean
@@ -30,7 +30,7 @@ type TableName = Pick<StoredTable, 'fileName' | 'about' | 'journalKind'>
 export interface LoggedSpec<Value> extends StateLogSpec<Value> {
   readonly values: TableName
   readonly progress: TableName
-  /** The format feature that replicas need for this table. See `TableSpec`. */
+  /** The format feature that replicas must support for this table. */
   readonly requires?: FormatFeature
   keyOf(value: Value): string
   /** Returns the part of a record that the table keeps. Default: all of it. */
@@ -40,7 +40,7 @@ export interface LoggedSpec<Value> extends StateLogSpec<Value> {
 /** The changes that a `LoggedTable`'s records make in other tables. */
 export interface LoggedEffects<Value> {
   apply(value: Logged<Value>): void
-  /** Like `apply`, for an earlier record whose effects the journal may have lost. It must not undo later changes. */
+  /** Reapplies an earlier record whose effects on other tables may have been lost. It must not undo later changes. */
   applyMissing(value: Logged<Value>): void
   /** Finds the effects of the records from `end` on, which the log has lost. Undefined if there are none. */
   findLost(end: number): LostEffects<Value> | undefined
@@ -48,13 +48,13 @@ export interface LoggedEffects<Value> {
 
 export interface LostEffects<Value> {
   undo(log: StateLog<Value>): void
-  /** Called at the end of the turn that ran `undo`, when the journal has its changes. */
+  /** Called after the effects of lost records were undone, once the journal has those changes. */
   forget(): void
 }
 
 interface LoggedTableHooks<Value> {
   readonly effects?: LoggedEffects<Value>
-  /** Adjusts the value of a newly stored record for what has happened since `put`. */
+  /** Adjusts the value of a newly stored record for changes that happened while it was being written. */
   revise?(value: Logged<Value>): Logged<Value>
   /** Called when the table has applied a new record, in log order. */
   stored?(value: Logged<Value>): void
@@ -94,7 +94,7 @@ export class LoggedTable<Value extends object> {
   readonly #log: StateLog<Value>
   readonly #values: KeyedTable<Logged<Value>>
   readonly #progressTable: KeyedTable<Progress>
-  /** The value of `next` in the progress file, before the journal was replayed. */
+  /** The queue offset of the first unapplied record according to the progress file, before the journal was replayed. */
   #nextInFile = 0
   #isStarted = false
 
@@ -125,7 +125,7 @@ export class LoggedTable<Value extends object> {
     return this.#log.end
   }
 
-  /** The record offset of each key's current value. After a log loss, `start` reads these to undo later values. */
+  /** The record offset of each key's current value. After a log loss, startup reads them to undo later values. */
   get neededOffsets(): number[] {
     return Array.from(this.all.values(), ({ at }) => at)
   }
@@ -148,7 +148,7 @@ export class LoggedTable<Value extends object> {
   put(value: Value): Promise<AppendOutcome> {
     this.#values.beforeSet()
     const stored = this.#log.append(value)
-    // Record the boot now: a kill can leave an unconfirmed record, and startup must not mistake that for a reboot.
+    // Record the boot id now, or startup could take an unconfirmed record, left by a kill, as a sign of a reboot.
     if (this.#isStarted) this.#recordBoot()
     return stored
   }

@@ -68,7 +68,7 @@ export class MetadataJournal {
   #file: File | undefined
   /** Whether the current journal's directory entry is synced to disk. */
   #isDirEntrySynced = false
-  /** Whether the current journal may lose written data after a failed sync, or lacks some of `#unsynced`. */
+  /** Whether the current journal is unreliable: a sync of it has failed, or it lacks urgent lines that are unsynced. */
   #isInDoubt = false
   #isSyncing = false
   #number = 0
@@ -116,14 +116,14 @@ export class MetadataJournal {
 
   /** Whether all urgent changes are durable. Starts their sync if none is running or scheduled. */
   ensureSynced(): boolean {
-    // A flush is pending only if lines are left: `release` may have written them all.
+    // A flush is pending only if lines are left. Held lines may all have been written when they were released.
     const isFlushDue = this.#syncsAtOnce && (this.#linesEnd > 0 || this.#earlierLines.length > 0)
     if (!this.#isSyncing && !this.isHeld && !isFlushDue) void this.#syncSoon()
     return this.#unsynced.length === 0
   }
 
   /** Returns a function that tells whether the urgent changes made so far are durable. It starts no sync. */
-  syncTest(): () => boolean {
+  durabilityCheck(): () => boolean {
     const count = this.#urgentCount
     return () => this.#urgentCount - this.#unsynced.length >= count
   }
@@ -333,7 +333,7 @@ export class MetadataJournal {
     else if (!this.#isSyncing) void this.#syncSoon()
   };
 
-  /** Clears `isHeld` and writes the held lines. Long lines are written in steps. */
+  /** Ends the holding of lines in memory, and writes them to the journal. Long lines are written in steps. */
   *release(): Steps {
     try {
       while (this.#earlierLines[0] && this.#file) yield* this.#writeFirst(this.#file, this.#earlierLines[0])
@@ -345,7 +345,7 @@ export class MetadataJournal {
     this.flush()
   }
 
-  /** Writes the first part of `#earlierLines`, unless another journal begins meanwhile. */
+  /** Writes the first buffer of pending lines in steps, unless another journal begins meanwhile. */
   *#writeFirst(file: File, part: Buffer): Steps {
     for (let done = 0; done < part.length; ) {
       const count = file.writeSync([part.subarray(done, done + STEP_BYTES)], this.#end + done)

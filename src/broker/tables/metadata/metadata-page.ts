@@ -60,7 +60,7 @@ export class TablePages<Entry> {
     const all = await this.#all()
     const begin = known && isSameVersion(known, all.dataVersion) ? Math.max(seq, 0) : 0
     const end = begin + Math.max(1, Math.min(countMax, PAGE_ENTRIES_MAX))
-    // Add a single last entry to this page: RocketMQ slaves 5.3.4 to 5.5.0 never request it, and then delete it.
+    // Put a lone last entry on this page: RocketMQ slaves 5.3.4 to 5.5.0 would not fetch it, and then delete it.
     const isLast = end + 1 >= all.count
     if (isLast) this.#sorted = undefined
     return { ...all, entries: all.entries.slice(begin, isLast ? all.count : end) }

@@ -33,7 +33,7 @@ interface JournaledTable extends FileBackedTable, DeletionListener {
   readonly isOwn?: boolean
   /** Whether the table has never had content, so that it needs no file and no replication. */
   readonly isUnused?: boolean
-  /** The topic whose records the table summarizes. The store looks for lost files of its queues. */
+  /** The topic whose records the table summarizes. The store checks that topic's queues for lost files. */
   readonly logTopic?: string | undefined
   /** The format feature that replicas must support for this table. */
   readonly requires?: FormatFeature | undefined
@@ -117,9 +117,9 @@ export class Metadata {
   #syncedBytes = 0
   /** Number of checkpoint intervals since the large files were last written. */
   #intervalsSinceFullWrite = 0
-  /** Whether a write has failed or had no space. The journals may lack changes then, so all files are due. */
+  /** Whether a write has failed or had no space. The journals may then lack changes, so all files must be written. */
   #hasFailed = false
-  /** Whether the last full checkpoint has cleared `#hasFailed` when it began. It may still fail. */
+  /** Whether the last full checkpoint began as a retry after a failed write. It may still fail. */
   #isRetry = false
   #timer: Timer | undefined
   #checkpointing: Promise<void> = Promise.resolve()
@@ -215,7 +215,7 @@ export class Metadata {
     const outdated = lines > 0 ? yield* this.#encodeOutdated(replayed) : []
     // Do not yield from here on: if the caller abandoned the steps, the new journal would stay open.
     const number = this.#journal.begin()
-    // Sync the first journal: the queue engine can use the log without tables, and startup refuses such a log alone.
+    // Sync the first journal: startup refuses a log without one, and the queue engine can write before any table.
     if (isNew) this.#host.disk.syncDirSync(JOURNAL_FOLDER.pathIn(this.#rootDir))
     if (lines > 0) this.#journal.syncOlderSync(number)
     for (const [table, pieces] of outdated) this.#writeReplayed(table, pieces)
@@ -297,7 +297,7 @@ export class Metadata {
   }
 
   /**
-   * Prepares to replace the content of a table with that of the master: see `LargeTable`.
+   * Decodes the master's content of a table. @returns a function that installs it
    * @throws MqError badBody, storeTooNew
    */
   *prepare(fileName: string, content: Buffer): Steps<() => void> {
@@ -330,8 +330,8 @@ export class Metadata {
   }
 
   /**
-   * Runs steps after the opening, and saves all their changes together at the end. If they fail or are abandoned, the
-   * tables are incomplete, and nothing is saved any more. A stop during the save acts like a kill.
+   * Runs steps after the tables have opened, and saves all their changes together at the end. If they fail or are
+   * abandoned, the tables are incomplete, and nothing is saved any more. A stop during the save acts like a kill.
    */
   *asOneChange(steps: Steps): Steps {
     this.#journal.isHeld = true
@@ -361,7 +361,7 @@ export class Metadata {
     this.#journal.add(line, table.syncsAtOnce)
   }
 
-  /** Like `apply`, for a line from the master's journal, which also has whole tables and unreplicated ones. */
+  /** Applies a line from the master's journal file, which can also hold a whole table or an unreplicated one. */
   *applySaved(line: Buffer): Steps {
     const isContent = line[0] === LineKind.CONTENT.charCodeAt(0)
     const table = this.tableChangedBy(line.toString('latin1', Number(isContent), 2))
@@ -417,8 +417,8 @@ export class Metadata {
   }
 
   /** Returns a function that tells whether the urgent changes made so far are durable. */
-  syncTest(): () => boolean {
-    return this.#journal.syncTest()
+  durabilityCheck(): () => boolean {
+    return this.#journal.durabilityCheck()
   }
 
   /** Syncs all written lines, also those that are not urgent. */
@@ -518,7 +518,7 @@ export class Metadata {
 
   /** Writes table files. @param isWhole whether these are all changed tables, so that the journals can be deleted */
   async #write(tables: readonly StoredTable[], isWhole: boolean): Promise<void> {
-    // Journal the new content too: the journals may stay, and startup would replace the file with their older one.
+    // Journal the table's new content too. The journals may stay, and their older content would replace it at startup.
     for (const table of tables.filter(
       (each) => this.#unjournaled.has(each) && this.#journaledWhole.has(each),
     ))

@@ -5,7 +5,7 @@ export interface MaybeLeader {
 }
 
 /**
- * Syncs the Raft journal, from which a member restores its tables. A commit with PAGE_CACHE does not sync it.
+ * Syncs the Raft journal, from which a member restores its tables. Commits in PAGE_CACHE mode do not sync it.
  * @returns undefined outside a Raft group. The promise never settles if the leadership ends
  */
 export function syncRaftJournal({ replication, store }: MaybeLeader): Promise<void> | undefined {

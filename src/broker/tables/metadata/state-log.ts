@@ -3,7 +3,7 @@ import type { Host, Timer } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { ownOffsetOf, RecordScan } from '../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../protocol/message/record-scan.ts'
 import { MessageDraft } from '../../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
@@ -26,11 +26,11 @@ export interface StateLogParts {
 }
 
 export interface StateLogSpec<Value> extends ValueCodec<Value> {
-  /** A system topic (`rmq_sys_...`) that has no other records. */
+  /** The system topic (`rmq_sys_...`) that stores this table's changes, and nothing else. */
   readonly topic: string
   /** Throws if a record of this size must be refused. */
   checkSize?(value: Value, bytes: number): void
-  /** Whether the record allows log files to expire. A full disk still accepts such a record. */
+  /** Whether storing this value lets log files expire, so that even a full disk must accept its record. */
   isEnding?(value: Value): boolean
 }
 
@@ -91,7 +91,8 @@ export class StateLog<Value> {
     const queue = this.#queue
     const bytes = queue && this.#parts.store.recordOf(queue, at)
     const record = new RecordScan()
-    if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
+    if (!bytes || record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes)) !== 'message')
+      return undefined
     const fields = JsonFields.ofFile(bytes.subarray(record.bodyAt, record.bodyEnd), this.#spec.topic)
     return { ...this.#spec.read(fields), at }
   }

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 
-/** Longest wait for a sync. If the disk hangs, popped messages must not use up their attempts undelivered. */
+/** Longest wait of a response for a sync. If the disk hangs, popped messages would otherwise time out undelivered. */
 const WAIT_MS_MAX = 5000
 
 interface Batch {
@@ -14,7 +14,7 @@ export class SyncWaiters {
   readonly #clock: Clock
   readonly #turn: Turn
   readonly #sync: () => Promise<void>
-  #next: Batch | undefined
+  #nextBatch: Batch | undefined
   #isSyncing = false
 
   /** @param sync must not reject */
@@ -25,32 +25,32 @@ export class SyncWaiters {
   }
 
   add(callback: () => void): void {
-    if (!this.#next) {
+    if (!this.#nextBatch) {
       const batch: Batch = {
         callbacks: [],
         timer: this.#clock.after(WAIT_MS_MAX, () => this.#release(batch)),
       }
-      this.#next = batch
-      this.#turn.addSend(this.#begin)
+      this.#nextBatch = batch
+      this.#turn.addSend(this.#startNextSync)
     }
-    this.#next.callbacks.push(callback)
+    this.#nextBatch.callbacks.push(callback)
   }
 
   /** Starts the next sync. It runs after the work of a turn, which writes the changes. */
-  readonly #begin = (): void => {
-    const batch = this.#next
+  readonly #startNextSync = (): void => {
+    const batch = this.#nextBatch
     if (!batch || this.#isSyncing) return
-    this.#next = undefined
+    this.#nextBatch = undefined
     this.#isSyncing = true
     void this.#sync().then(() => {
       this.#isSyncing = false
       this.#release(batch)
-      this.#turn.addSend(this.#begin)
+      this.#turn.addSend(this.#startNextSync)
     })
   }
 
   #release(batch: Batch): void {
-    if (batch === this.#next) this.#next = undefined
+    if (batch === this.#nextBatch) this.#nextBatch = undefined
     batch.timer.cancel()
     for (const callback of batch.callbacks.splice(0)) this.#turn.addWork(callback)
   }

@@ -18,7 +18,7 @@ export interface TableCodec<Value, Key = string> {
 }
 
 export interface ValueCodec<Value> {
-  /** @throws MqError badBody */
+  /** Decodes a table value from JSON. @throws MqError badBody */
   read(fields: JsonFields): Value
   write(value: Value): FastJsonObject
 }

@@ -33,8 +33,8 @@ export class TableFiles {
   readonly #host: Host
   readonly #dir: string
   readonly #twinsDir: string
-  readonly #bytes = new Map<FileBackedTable, number>()
-  readonly #writes = new Map<FileBackedTable, number>()
+  readonly #fileSizes = new Map<FileBackedTable, number>()
+  readonly #writeCounts = new Map<FileBackedTable, number>()
   /** Tables whose only valid version is the backup or the twin. */
   readonly #tablesOnlyInBackup = new Set<FileBackedTable>()
 
@@ -46,12 +46,12 @@ export class TableFiles {
 
   /** Size of the table's file. */
   bytesOf(table: FileBackedTable): number {
-    return this.#bytes.get(table) ?? 0
+    return this.#fileSizes.get(table) ?? 0
   }
 
   /** How often the table's file was written since the start. */
   writesOf(table: FileBackedTable): number {
-    return this.#writes.get(table) ?? 0
+    return this.#writeCounts.get(table) ?? 0
   }
 
   /** Whether the disk has hardly any free space. */
@@ -75,7 +75,7 @@ export class TableFiles {
       log.error({ path }, 'the file is empty and has no backup; starting with an empty table')
       return
     }
-    const sizes = this.#bytes
+    const sizes = this.#fileSizes
     const reading = yield* file.readInSteps(function* (content) {
       const load = yield* prepareLoad(table, content)
       load()
@@ -88,7 +88,7 @@ export class TableFiles {
   /** Whether a table's file or its twin has changed on disk since it was read or written. */
   *isDamaged(table: FileBackedTable): ReadSteps<boolean> {
     const { path, twin } = this.#fileOf(table)
-    return this.#bytes.has(table) && !(yield* twin.matches(path))
+    return this.#fileSizes.has(table) && !(yield* twin.matches(path))
   }
 
   /** Reports that a damaged table is rewritten. A missing twin is no damage, because a full disk deletes twins. */
@@ -112,7 +112,7 @@ export class TableFiles {
     if (this.#hasSameContent(table, pieces)) return disk.syncDir(this.#dir)
     this.#makeRoom(table, bytesOf(pieces))
     await this.#fileOf(table).replace(pieces)
-    this.#written(table, bytesOf(pieces))
+    this.#recordWrite(table, bytesOf(pieces))
   }
 
   /** Encodes a table for `writeSync`. */
@@ -126,12 +126,12 @@ export class TableFiles {
     const content = Buffer.concat(pieces)
     this.#makeRoom(table, content.length)
     this.#fileOf(table).replaceSync(content)
-    this.#written(table, content.length)
+    this.#recordWrite(table, content.length)
   }
 
   /**
-   * On a full disk, deletes a large file's backup, and then its twin, for space. The current file is the next backup.
-   * @throws ENOSPC if that is not enough, because an attempt would take the last space from the journal
+   * Frees space on a full disk by deleting a large table file's `.bak`, and then its twin.
+   * @throws ENOSPC if that is not enough, because a write attempt would take the last space from the journal
    */
   #makeRoom(table: FileBackedTable, bytes: number): void {
     if (bytes <= SMALL_BYTES_MAX) return
@@ -152,14 +152,15 @@ export class TableFiles {
     if (backupBytes > 0) disk.unlinkSync(backupPathOf(path))
   }
 
-  #written(table: FileBackedTable, bytes: number): void {
-    this.#bytes.set(table, bytes)
-    this.#writes.set(table, this.writesOf(table) + 1)
+  #recordWrite(table: FileBackedTable, bytes: number): void {
+    this.#fileSizes.set(table, bytes)
+    this.#writeCounts.set(table, this.writesOf(table) + 1)
     this.#tablesOnlyInBackup.delete(table)
   }
 
   /**
-   * Whether the file has this content. Rewriting would make the `.bak` equal, and hide an older release's next write.
+   * Whether the file has this content already. Rewriting would keep the `.bak` from revealing an older release's
+   * writes.
    */
   #hasSameContent(table: FileBackedTable, pieces: readonly Buffer[]): boolean {
     return bytesOf(pieces) <= SMALL_BYTES_MAX && this.#fileOf(table).has(Buffer.concat(pieces))

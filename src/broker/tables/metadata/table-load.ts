@@ -3,7 +3,7 @@ import { type JsonBody, JsonFields } from '../../../protocol/json/json-fields.ts
 
 /** A table that is small enough to be decoded in one turn. */
 export interface SmallTable {
-  /** @throws MqError badBody if the content is incomplete */
+  /** Replaces the table's content. @throws MqError badBody if the content is incomplete */
   load(content: JsonBody): void
 }
 

@@ -51,7 +51,7 @@ export class TopicIds<Topic extends Identified> {
     return this.#level() >= TOPIC_IDS_LEVEL
   }
 
-  /** Whether `find` knows all topics. */
+  /** Whether the index by topic id is built and has all topics. */
   get isComplete(): boolean {
     return this.#byId !== undefined && this.#indexing === undefined
   }

@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 
 /** Thrown when a client uses a new topic that must first be added to the catalogue. */
 export class TopicPending extends MqError {
-  /** One promise per topic. It resolves before a new request finds the topic, so waiting messages keep their order. */
+  /** Resolves once the topic is created, and before new requests find it, so that waiting messages keep their order. */
   readonly created: Promise<void>
 
   constructor(name: string, created: Promise<void>) {

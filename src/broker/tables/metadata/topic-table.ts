@@ -45,7 +45,7 @@ import { readTopicRow, type TopicRow, topicRowJson } from './topic-row.ts'
 /** Topics deleted per batch. This limits the size of the change that replicas get at once. */
 const DELETIONS_PER_SYNC = 256
 
-/** Memory estimates. Queues count before their first use, because a send to an existing topic must not be refused. */
+/** Memory estimates per topic and queue. Unused queues count too, so that a later send is never refused for them. */
 const [TOPIC_BYTES, QUEUE_BYTES] = [1024, 1024]
 
 export function memoryBytesOf({ readQueueNums, writeQueueNums }: TopicConfig): number {
@@ -73,7 +73,7 @@ export interface Topic {
   readonly isRetry: boolean
   /** Counts stored messages. */
   readonly puts: QueueTraffic
-  /** The share of `puts` for each message type other than `normal`. */
+  /** Count and size of the stored messages of each type other than `normal`. */
   typedPuts: Map<MessageType, { count: number; bytes: number }> | undefined
   /** Counts of transaction and timer events since startup. Undefined before the first event. */
   events: Map<TopicEvent, number> | undefined
@@ -177,7 +177,7 @@ export class TopicTable implements LargeMetadataTable {
     return () => this.#removalListeners.delete(callback)
   }
 
-  /** Whether the table was found on disk at startup, or has been copied from a master since. */
+  /** Whether the topic table was found on disk at startup, or has been copied from a master since. */
   get isFound(): boolean {
     return this.#isFound
   }
@@ -211,7 +211,7 @@ export class TopicTable implements LargeMetadataTable {
    * be read.
    * @param queueNums returns the number of queues by topic
    */
-  adopt(queueNums: () => ReadonlyMap<string, number>): readonly string[] {
+  recreateFromQueues(queueNums: () => ReadonlyMap<string, number>): readonly string[] {
     if (this.#isFound) return []
     const found = [...queueNums()].filter(([name]) => !this.isSystem(name))
     this.#put(found.map(([name, nums]) => topicConfig(name, { readQueueNums: nums, writeQueueNums: nums })))
@@ -571,7 +571,7 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   #change(topic: Topic, { config, storedId }: TopicRow): void {
-    // A different id does not prove that the topic was deleted, because an older master drops ids.
+    // Keep the topic if its id differs. That does not prove a deletion, because an older master drops topic ids.
     if (storedId !== topic.storedId) {
       this.ids.removed(topic)
       topic.storedId = storedId

@@ -9,8 +9,8 @@ export interface ClientRate {
 }
 
 /**
- * Returns the text of the setting `quotas` with a new byte limit for a client. The client keeps its message limit, even
- * one from a prefix rule, which its own rule would hide. Other rules stay as they were written.
+ * Returns the setting `quotas` with a new byte limit for a client. Its new rule repeats its message limit, even one
+ * from a prefix rule, which would no longer apply. Other rules stay as they were written.
  * @throws MqError badSetting if the given text is invalid
  */
 export function withClientRate(text: string, { bytes, direction, name }: ClientRate): string {

@@ -19,7 +19,7 @@ export function parseColdLimits(text: string): Map<string, number> {
   )
 }
 
-/** @throws MqError badSetting */
+/** Parses one consumer group's limit for reads of old messages. @throws MqError badSetting */
 export function coldLimitOf(group: string, bytes: string): [group: string, bytes: number] {
   try {
     checkGroup(group)

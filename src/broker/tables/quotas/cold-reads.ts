@@ -5,9 +5,9 @@ import { parseColdLimits } from './cold-limits.ts'
 /** Settings for reads of old messages. The names are RocketMQ's, except `coldReadThresholds`. */
 export interface ColdSettings {
   readonly coldDataFlowControlEnable: boolean
-  /** Cold bytes per period for a consumer group without a limit of its own. */
+  /** Bytes of old (cold) messages that a consumer group without its own limit may read per period. */
   readonly cgColdReadThreshold: number
-  /** Cold bytes per period for all consumer groups together. */
+  /** Bytes of old (cold) messages that all consumer groups together may read per period. */
   readonly globalColdReadThreshold: number
   /** Limits of single consumer groups: `group:bytes`, joined by `;`. */
   readonly coldReadThresholds: string
@@ -27,7 +27,7 @@ interface ColdReader {
 
 const PERIOD_MS = 5000
 
-/** A group is forgotten after a minute without cold reads. */
+/** A consumer group is forgotten after this many periods (a minute) without reads of old messages. */
 const PERIODS_KEPT = 12
 
 /**

@@ -15,7 +15,7 @@ export class QuotaRates {
       const table = isPrefix ? ofPrefixes : this.#ofNames
       for (const spelling of [name, resolvedNameOf(rule.kind, name)]) {
         const key = keyOf(rule.direction, rule.kind, spelling)
-        // Use the lower limits, because there may be rules both for a Kafka name and for its alias.
+        // If two rules apply to one name, as for a Kafka name and its alias, use the lower limits.
         const { bytes, messages } = table.get(key) ?? rule
         table.set(key, { messages: Math.min(messages, rule.messages), bytes: Math.min(bytes, rule.bytes) })
       }

@@ -13,7 +13,7 @@ export interface QuotaSubject {
 /** At this number of token buckets, the full (idle) ones are deleted. */
 const BUCKETS_MAX = 10_000
 
-/** Longer names are invalid. They are cut to this length, and so can share a token bucket. */
+/** Client, group and topic names are cut to this length, so invalid longer ones can share a token bucket. */
 const NAME_LENGTH_MAX = 1024
 
 interface Buckets {
@@ -21,7 +21,7 @@ interface Buckets {
   readonly bytes: TokenBucket | undefined
 }
 
-const KINDS: readonly QuotaKind[] = ['client', 'group', 'topic']
+const QUOTA_KINDS: readonly QuotaKind[] = ['client', 'group', 'topic']
 
 /**
  * Limits the messages and bytes that clients, groups and topics may send and fetch per second
@@ -31,7 +31,7 @@ const KINDS: readonly QuotaKind[] = ['client', 'group', 'topic']
 export class Quotas {
   #rates = new QuotaRates([])
   readonly #buckets = new Map<string, Buckets>()
-  readonly #directions = new Set<QuotaDirection>()
+  readonly #limitedDirections = new Set<QuotaDirection>()
   readonly #listeners: (() => void)[] = []
 
   /**
@@ -42,8 +42,8 @@ export class Quotas {
     const rules = parseQuotaRules(text)
     this.#rates = new QuotaRates(rules)
     this.#buckets.clear()
-    this.#directions.clear()
-    for (const { direction } of rules) this.#directions.add(direction)
+    this.#limitedDirections.clear()
+    for (const { direction } of rules) this.#limitedDirections.add(direction)
     for (const callback of this.#listeners) callback()
   }
 
@@ -52,15 +52,15 @@ export class Quotas {
     this.#listeners.push(callback)
   }
 
-  /** Whether there is a rule for sending, or for fetching. */
+  /** Whether any quota rule limits this direction (sending or fetching). */
   has(direction: QuotaDirection): boolean {
-    return this.#directions.has(direction)
+    return this.#limitedDirections.has(direction)
   }
 
   /** Returns the milliseconds until all quotas for `subject` allow a request; 0 if they do now. */
   waitMs(direction: QuotaDirection, subject: QuotaSubject, nowMs: number): number {
     let waitMs = 0
-    for (const kind of KINDS) {
+    for (const kind of QUOTA_KINDS) {
       const buckets = this.#bucketsOf(direction, kind, subject[kind], nowMs)
       if (!buckets) continue
       waitMs = Math.max(waitMs, buckets.messages?.waitMs(nowMs) ?? 0, buckets.bytes?.waitMs(nowMs) ?? 0)
@@ -74,7 +74,7 @@ export class Quotas {
     subject: QuotaSubject,
     passed: { messages: number; bytes: number; nowMs: number },
   ): void {
-    for (const kind of KINDS) {
+    for (const kind of QUOTA_KINDS) {
       const buckets = this.#bucketsOf(direction, kind, subject[kind], passed.nowMs)
       buckets?.messages?.take(passed.messages)
       buckets?.bytes?.take(passed.bytes)
@@ -113,7 +113,7 @@ export class Quotas {
   }
 }
 
-/** Returns the text of a refusal. RocketMQ's clients look for its first word. */
+/** Returns the error text for an exceeded quota. RocketMQ's clients recognize it by its first word. */
 export function quotaExceeded({ client, group, topic }: QuotaSubject): string {
   const names = [client && `client ${client}`, group && `group ${group}`, topic && `topic ${topic}`]
   return `[FLOW_CONTROL]quota exceeded for ${names.filter(Boolean).join(', ').slice(0, 300)}`

@@ -6,17 +6,17 @@
 export class TokenBucket {
   readonly perSecond: number
   #tokens: number
-  #filledMs: number
+  #lastRefillMs: number
 
   constructor(perSecond: number, nowMs: number) {
     this.perSecond = perSecond
     this.#tokens = perSecond
-    this.#filledMs = nowMs
+    this.#lastRefillMs = nowMs
   }
 
   /** Returns the milliseconds until a request may pass; 0 if one may pass now. */
   waitMs(nowMs: number): number {
-    this.#fill(nowMs)
+    this.#refill(nowMs)
     return this.#tokens >= 1 ? 0 : Math.ceil((1 - this.#tokens) * (1000 / this.perSecond))
   }
 
@@ -26,14 +26,14 @@ export class TokenBucket {
 
   /** Whether the bucket is full, as a new one is. */
   isFull(nowMs: number): boolean {
-    this.#fill(nowMs)
+    this.#refill(nowMs)
     return this.#tokens >= this.perSecond
   }
 
-  #fill(nowMs: number): void {
-    if (nowMs <= this.#filledMs) return
-    const grown = this.#tokens + ((nowMs - this.#filledMs) / 1000) * this.perSecond
+  #refill(nowMs: number): void {
+    if (nowMs <= this.#lastRefillMs) return
+    const grown = this.#tokens + ((nowMs - this.#lastRefillMs) / 1000) * this.perSecond
     this.#tokens = Math.min(this.perSecond, grown)
-    this.#filledMs = nowMs
+    this.#lastRefillMs = nowMs
   }
 }

@@ -19,9 +19,9 @@ export function shownSettings({ features, isTiered }: Store, configs: Settings):
 }
 
 /**
- * Returns the settings to store after a request, with the marker that makes the topic local set or removed.
- * @param seen the settings from which the client has made `next`
- * @param named the settings that the user has named
+ * Returns a topic's settings to store, with the local-topic marker (never uploaded) set or removed.
+ * @param seen the settings that the client read before it made `next`
+ * @param named the settings that the user has set explicitly
  */
 export function withLocalMark(
   { features }: Store,

@@ -10,7 +10,7 @@ import { jsonEntries } from '../metadata/table-codec.ts'
 /** A broker group's record of its ownership of the bucket. */
 export interface GroupClaim {
   readonly storeId: string
-  /** The last known owner of the bucket, followed by the masters that have tried to succeed it. */
+  /** The bucket's last known owner, followed by the masters that have since tried to take over the bucket. */
   readonly owners: readonly BucketOwner[]
   /** A store id that an operator has granted to this group, until the group has claimed the bucket. Else empty. */
   readonly grant: string
@@ -22,7 +22,7 @@ export interface GroupClaim {
 
 /** The position of a table snapshot among the table changes. Slaves receive it in order with those changes. */
 export interface TableSnapshotPosition {
-  /** The epoch of the bucket owner's manifests. */
+  /** The ownership period of the bucket in which the snapshot was made, as numbered in the manifests. */
   readonly epoch: number
   readonly count: number
 }
@@ -30,7 +30,7 @@ export interface TableSnapshotPosition {
 /** An owner of the bucket: one master or leader, from its start to its stop. */
 export interface BucketOwner {
   readonly id: string
-  /** The offset up to which the log is this owner's. Undefined until another owner starts. */
+  /** The log offset up to which this bucket owner wrote the log. Undefined until another owner starts. */
   readonly until?: number | undefined
 }
 
@@ -38,7 +38,7 @@ export interface BucketOwner {
 export interface TierIdentity {
   /** The `FileStat.id` of a folder of the store. A copy of the store has a different one. */
   readonly folderId: string
-  /** `storeId` and `grant` repeat the fields of `GroupClaim`, for commands. */
+  /** This and `grant` are copies of the fields in the group's bucket claim (`GroupClaim`), for CLI commands. */
   readonly storeId: string
   readonly grant: string
   /** Whether the store has been a slave since it last owned the bucket. */
@@ -80,7 +80,7 @@ export function newClaimTable(): KeyedTable<GroupClaim> {
   })
 }
 
-/** Returns the claim with each owner's part of the log ended at `end` at the latest. Used when a master starts. */
+/** Returns the bucket claim with each owner's log range capped at offset `end`. Used when a master starts. */
 export function withOwnersEndedAt(claim: GroupClaim, end: number): GroupClaim {
   return {
     ...claim,
@@ -106,7 +106,7 @@ export class TierState implements BrokerFeature {
     return this.table.get(CLAIM_KEY)
   }
 
-  /** @throws MqError notSupported below the feature level */
+  /** Stores the group's claim to the bucket. @throws MqError notSupported if the feature level is too low */
   set(claim: GroupClaim): void {
     this.table.set(CLAIM_KEY, claim)
   }

@@ -10,7 +10,7 @@ export interface Tiering {
 export interface TierStatus {
   /** The bucket URL, including the folder for this broker name. */
   readonly url: string
-  /** `waiting`: a master or leader that does not own the bucket. */
+  /** This broker's relation to the bucket. `waiting`: a master or leader that does not own the bucket. */
   readonly role: 'owner' | 'waiting' | 'replica'
   /** Why the last attempt to use the bucket has failed, if it has. */
   readonly problem: string | undefined
@@ -18,13 +18,13 @@ export interface TierStatus {
   readonly lagBytes: number
   /** Time since the bucket was last known to have everything. 0 at a replica. */
   readonly lagMs: number
-  /** Interval of uploads. */
+  /** Time between two uploads to the bucket. */
   readonly intervalMs: number
   /** Size of the segments that the bucket has as history. */
   readonly historyBytes: number
   /** Size of the bucket's copy of the local log. */
   readonly archiveBytes: number
-  /** Objects that reads have found damaged or missing. */
+  /** The bucket objects that reads have found damaged or missing. */
   readonly faults: readonly string[]
   readonly requests: Bucket['requests']
 }

@@ -1,7 +1,7 @@
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 
 /**
- * What tools can ask a pop-only client of another protocol. Both reject with MqError timeout, connectionLost, refused.
+ * Tools' requests to a pop-only client of another protocol. They reject with MqError timeout, connectionLost, refused.
  */
 export interface PoppingClient {
   /** Returns the stack traces of the client's threads. */

@@ -14,11 +14,11 @@ import { LastSubscriptions } from './last-subscriptions.ts'
  */
 export const HEARTBEAT_TIMEOUT_MS = 120_000
 
-/** These limits restrict the memory that one connection can use (R20). An official client has a few groups. */
+/** Limits the memory that one connection can use (R20). An official client joins only a few groups. */
 const GROUPS_PER_CONNECTION_MAX = 10_000
 const SUBSCRIPTIONS_LENGTH_MAX = 16 * 1024 * 1024
 
-/** Estimates for the memory budget. Each subscription counts as 64 additional characters. */
+/** Estimated heap bytes per group membership and per subscription character. A subscription adds 64 characters. */
 const [MEMBER_BYTES, CHARACTER_BYTES] = [1024, 4]
 
 /** Maximum length of names of groups and clients. */
@@ -72,7 +72,7 @@ export class ClientRegistry {
   readonly #producerGroups = new Map<string, Map<number, Producer>>()
   /** Producers by client id, to which replies are sent. */
   readonly #producersById = new Map<string, Client>()
-  readonly #sources = new Set<() => Iterable<ListedClient>>()
+  readonly #clientListSources = new Set<() => Iterable<ListedClient>>()
   /** Groups by connection, so that closing a connection does not require a search. */
   readonly #memberships = new Map<number, Membership>()
   readonly #memory: HeapBudget
@@ -165,7 +165,7 @@ export class ClientRegistry {
     const membership = this.#memberships.get(connectionId)
     if (!membership) return
     this.#memberships.delete(connectionId)
-    this.memoryBytes -= bytesOf(membership)
+    this.memoryBytes -= membershipBytes(membership)
     for (const group of membership.consumers.keys()) this.#removeConsumer(group, connectionId)
     for (const group of membership.producers) this.#removeProducer(group, connectionId)
   }
@@ -212,13 +212,13 @@ export class ClientRegistry {
    * @returns a function that removes the source
    */
   addListSource(source: () => Iterable<ListedClient>): () => void {
-    this.#sources.add(source)
-    return () => void this.#sources.delete(source)
+    this.#clientListSources.add(source)
+    return () => void this.#clientListSources.delete(source)
   }
 
   /** The clients from all sources that were added with `addListSource`. */
   listed(): ListedClient[] {
-    return [...this.#sources].flatMap((source) => [...source()])
+    return [...this.#clientListSources].flatMap((source) => [...source()])
   }
 
   consumerGroup(name: string): ConsumerGroup | undefined {
@@ -305,7 +305,7 @@ export class ClientRegistry {
     if (this.#mayReplyTo(client)) this.#producersById.set(client.clientId, client)
   }
 
-  /** Whether replies may go to this connection. A reconnect takes them over, but another host cannot steal them. */
+  /** Whether this connection may get the client id's replies: only if no other IP address has that id. */
   #mayReplyTo({ address, clientId, connectionId }: Client): boolean {
     const known = this.#producersById.get(clientId)
     return !known || known.connectionId === connectionId || hostOf(known.address) === hostOf(address)
@@ -316,7 +316,7 @@ export class ClientRegistry {
     if (!group?.remove(connectionId)) return
     if (group.isEmpty) {
       this.#consumerGroups.delete(name)
-      this.lastSubscriptions.note(group)
+      this.lastSubscriptions.remember(group)
       this.onGroupGone(name)
     }
     this.onGroupChanged(group)
@@ -354,10 +354,10 @@ export class ClientRegistry {
   }
 
   #unaccountSubscriptions(membership: Membership, group: string): void {
-    const before = bytesOf(membership)
+    const before = membershipBytes(membership)
     membership.length -= membership.consumers.get(group) ?? 0
     membership.consumers.delete(group)
-    this.memoryBytes += bytesOf(membership) - before
+    this.memoryBytes += membershipBytes(membership) - before
   }
 
   #chargeMemory(bytes: number): void {
@@ -366,7 +366,7 @@ export class ClientRegistry {
   }
 }
 
-function bytesOf({ consumers, length, producers }: Membership): number {
+function membershipBytes({ consumers, length, producers }: Membership): number {
   return (consumers.size + producers.size) * MEMBER_BYTES + length * CHARACTER_BYTES
 }
 

@@ -24,7 +24,7 @@ export interface Client {
   readonly version: number
   /** The client's version as text, such as `5.0.8`, if its protocol has no version number. */
   readonly versionText?: string
-  /** The name of the client library. See `ClientKind`. */
+  /** The name of the client library, as `ClientKind` defines it. */
   readonly library?: string
   readonly channel: ClientChannel
 }
@@ -37,7 +37,7 @@ export function withoutRelayedCopies(all: readonly Client[]): Client[] {
   return [...direct, ...new Map(relayed.map((client) => [client.clientId, client])).values()]
 }
 
-/** Sorts the ids of pop-only members last, as the first member gets the retry queue, which pops do not read. */
+/** Client id prefix that sorts pop-only members last: the first member gets the retry queue, which pops skip. */
 const POP_CLIENT_PREFIX = '~'
 
 interface Member {
@@ -111,7 +111,7 @@ export class ConsumerGroup {
     return this.#hasRelays ? withoutRelayedCopies(this.connections) : this.connections
   }
 
-  /** Returns the conflicts between the members' settings. They must agree, as the group follows the last heartbeat. */
+  /** Returns the conflicts between the members' settings. They matter because the group uses the last heartbeat's. */
   contradictions(nowMs: number): Contradiction[] {
     if (this.#members.size < 2 || this.isManaged || isSystemGroup(this.name)) return []
     return contradictionsOf([...this.#members.values()], nowMs)
@@ -175,7 +175,7 @@ export class ConsumerGroup {
     for (const member of this.#members.values()) member.heartbeatMs += byMs
   }
 
-  /** @returns whether it was a member */
+  /** Removes the member on a connection. @returns whether there was one */
   remove(connectionId: number): boolean {
     this.#membersChanged()
     return this.#members.delete(connectionId)

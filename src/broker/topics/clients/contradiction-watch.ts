@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '../../../base/host.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import { contradictionAdvice } from '../../../protocol/body/consumer-connection.ts'
+import { mismatchAdvice } from '../../../protocol/body/consumer-connection.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
 /** How long members may disagree without a warning. They do so while a new version is rolled out. */
@@ -17,7 +17,7 @@ export class ContradictionWatch {
     this.#log = log
   }
 
-  /** Called every few seconds. */
+  /** Checks the groups for members with conflicting settings. Called every few seconds. */
   check(groups: readonly ConsumerGroup[]): void {
     void this.#checkAll(groups)
   }
@@ -25,12 +25,12 @@ export class ContradictionWatch {
   async #checkAll(groups: readonly ConsumerGroup[]): Promise<void> {
     const slices = new WorkSlices(this.#clock)
     for (const group of groups) {
-      this.#check(group)
+      this.#warnIfConflicting(group)
       if (slices.isDue()) await slices.pause()
     }
   }
 
-  #check(group: ConsumerGroup): void {
+  #warnIfConflicting(group: ConsumerGroup): void {
     const { name } = group
     const found = group.contradictions(this.#clock.nowMs())
     const known = this.#ongoingConflicts.get(group)
@@ -44,7 +44,7 @@ export class ContradictionWatch {
     if (!known || known.isLogged || nowMs - known.sinceMs < TOLERATED_MS) return
     known.isLogged = true
     const texts = found.map(({ kind, text }) => {
-      const { effect, todo } = contradictionAdvice[kind]
+      const { effect, todo } = mismatchAdvice[kind]
       return `${text}. ${effect}. To correct it, ${todo}`
     })
     this.#log.warn(

@@ -13,14 +13,14 @@ import type { ClientChannel } from './client-channel.ts'
  */
 const HEARTBEAT_MS_MAX = 45_000
 
-/** Longer names and filters are cut in texts for people. */
+/** Names and filters longer than this are truncated in warnings and reports. */
 const SHOWN_LENGTH_MAX = 200
 
 /** A filter with more tags is compared by a checksum, which needs no sorting. */
 const LISTED_TAGS_MAX = 1000
 
 /** Characters of a filter that are read in one step. */
-const STEP_LENGTH = 4096
+const FILTER_CHARS_PER_STEP = 4096
 
 /** What one member has declared in its heartbeats. */
 export interface Declaration extends Omit<ConsumerData, 'subscriptionDataSet' | 'groupName' | 'unitMode'> {
@@ -57,7 +57,7 @@ const comparisons: readonly (readonly [ContradictionKind, Comparison])[] = [
   ['start', compareByText(({ consumeFromWhere }) => `starts new queues with ${consumeFromWhere}`)],
 ]
 
-/** @param filters the member's previous filters, if this heartbeat has no subscriptions (heartbeat V2) */
+/** Extracts a member's settings from a heartbeat. @param filters the previous ones, if a V2 heartbeat omits them */
 export function* declarationOf(data: ConsumerData, filters?: Declaration['filters']): Steps<Declaration> {
   const { consumeFromWhere, consumeType, messageModel, subscriptionDataSet } = data
   return {
@@ -156,7 +156,7 @@ function* filterText({ expressionType, subString }: SubscriptionData): Steps<str
   const tags = new Set<string>()
   for (let at = 0; at < subString.length; ) {
     if (at > 0) yield
-    const separator = subString.indexOf('||', at + STEP_LENGTH)
+    const separator = subString.indexOf('||', at + FILTER_CHARS_PER_STEP)
     const end = separator < 0 ? subString.length : separator
     for (const tag of subString.slice(at, end).split('||')) tags.add(tag.trim())
     at = end + 2

@@ -2,7 +2,7 @@ import { ExpressionType, type SubscriptionData } from '../../../protocol/model/s
 
 export type Filter = Pick<SubscriptionData, 'expressionType' | 'subString'>
 
-const ENTRIES_MAX = 5
+const EARLIER_FILTERS_MAX = 5
 
 interface EarlierFilter {
   /** The earlier filter. Undefined in the oldest entry once the history has overflowed. */
@@ -21,14 +21,14 @@ export class FilterHistory {
    * Records the group's current filter. Called for each pull and pop.
    * @param committed the offsets of the group, by queue id
    */
-  note(filter: Filter, committed: readonly number[]): void {
+  recordFilter(filter: Filter, committed: readonly number[]): void {
     const before = this.#current
     if (filter === before) return
     this.#current = filter
     if (!before || (before.subString === filter.subString && isSql(before) === isSql(filter))) return
     this.#earlier ??= []
     this.#earlier.push({ filter: before, ends: committed.slice() })
-    if (this.#earlier.length <= ENTRIES_MAX) return
+    if (this.#earlier.length <= EARLIER_FILTERS_MAX) return
     const [, oldest] = this.#earlier as [EarlierFilter, EarlierFilter]
     oldest.filter = undefined
     this.#earlier.shift()

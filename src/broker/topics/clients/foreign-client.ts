@@ -11,7 +11,7 @@ export interface ForeignClient extends Pick<Client, 'channel' | 'clientId'> {
   readonly versionText: string
 }
 
-/** Describes a foreign client for RocketMQ's tools. It reports 5.0, as they refuse some requests for old versions. */
+/** Describes another protocol's client for RocketMQ's tools. It reports 5.0, as they restrict older versions. */
 export function clientOf({ channel, clientId, language, peer, versionText }: ForeignClient): Client {
   return {
     clientId,

@@ -14,7 +14,7 @@ export interface GroupProtocol {
   hasMembers(group: string): boolean
   /** Whether the protocol's clients have joined a group or committed offsets for it. */
   hasEntry(group: string): boolean
-  /** Called when a group gets offsets that need this protocol's `scope`. `knows` returns true for it afterwards. */
+  /** Registers a group with this protocol, so that `hasEntry` is true. Called when it gets offsets for this `scope`. */
   adopt(group: string): void
 }
 
@@ -43,7 +43,7 @@ export class GroupClaims {
   }
 
   /**
-   * Like `claim`, for a request that creates no group.
+   * Checks that a pull or pop consumer may use a group, without creating the group.
    * @throws MqError noPermission if another protocol has members in the group
    */
   admit(group: string): void {

@@ -1,10 +1,10 @@
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { Filter } from './filter-history.ts'
 
-/** Memory limit for all groups, in characters. Above it, the oldest entries are removed. */
+/** Limit for the remembered subscriptions of all groups, in characters. Above it, the oldest are removed. */
 const LENGTH_MAX = 2 * 1024 * 1024
 
-/** Overhead of an entry without its texts, in characters. */
+/** Memory overhead of one remembered subscription besides its texts, counted in characters. */
 const ENTRY_LENGTH = 128
 
 /** The subscriptions of a group with more topics are not kept. */
@@ -13,13 +13,13 @@ const TOPICS_MAX = 256
 /** The filters of groups whose last member has left, for operators. They are in memory only. */
 export class LastSubscriptions {
   readonly #groups = new Map<string, { readonly filters: Map<string, Filter>; readonly length: number }>()
-  #length = 0
+  #totalLength = 0
 
   get(group: string, topic: string): Filter | undefined {
     return this.#groups.get(group)?.filters.get(topic)
   }
 
-  note({ name, subscriptions }: ConsumerGroup): void {
+  remember({ name, subscriptions }: ConsumerGroup): void {
     this.forget(name)
     if (subscriptions.size > TOPICS_MAX) return
     const filters = new Map<string, Filter>()
@@ -30,9 +30,9 @@ export class LastSubscriptions {
     }
     if (length > LENGTH_MAX) return
     this.#groups.set(name, { filters, length })
-    this.#length += length
+    this.#totalLength += length
     for (const oldest of this.#groups.keys()) {
-      if (this.#length <= LENGTH_MAX) break
+      if (this.#totalLength <= LENGTH_MAX) break
       this.forget(oldest)
     }
   }
@@ -43,7 +43,7 @@ export class LastSubscriptions {
   }
 
   forget(group: string): void {
-    this.#length -= this.#groups.get(group)?.length ?? 0
+    this.#totalLength -= this.#groups.get(group)?.length ?? 0
     this.#groups.delete(group)
   }
 }

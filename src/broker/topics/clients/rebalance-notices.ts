@@ -4,7 +4,7 @@ import type { Scope } from '../../../base/scope.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
 /** Groups with at most this many members are notified of each change at once. */
-const FEW_MEMBERS = 16
+const UNTHROTTLED_MEMBERS_MAX = 16
 
 /** Pause per member after a larger group was notified, before the next notification. */
 const PAUSE_MS_PER_MEMBER = 2
@@ -39,7 +39,7 @@ export class RebalanceNotices {
     }
     const { connections, name } = group
     for (const { channel } of connections) this.#work.run(() => channel.groupChanged(name))
-    if (connections.length <= FEW_MEMBERS || this.#scope.isClosed) return
+    if (connections.length <= UNTHROTTLED_MEMBERS_MAX || this.#scope.isClosed) return
     const pauseMs = Math.min(connections.length * PAUSE_MS_PER_MEMBER, PAUSE_MS_MAX)
     this.#pauses.set(group, { hasChanged: false })
     this.#scope.after(pauseMs, () => this.#endPause(group))

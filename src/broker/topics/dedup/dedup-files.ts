@@ -37,7 +37,7 @@ export class DedupFiles {
   }
 
   /**
-   * Creates the folder.
+   * Creates the folder for the deduplication files.
    * @returns whether it is new, which means that no earlier run stored keys
    */
   open(): boolean {
@@ -119,7 +119,7 @@ function encodeSegment({ end, from, hashes, lastMs, offsets }: DedupSegment): Bu
   return bytes
 }
 
-/** Returns undefined if the bytes are not a complete segment. */
+/** Parses a file of deduplication keys. Undefined if the bytes are not a complete segment. */
 function decodeSegment(bytes: Buffer): DedupSegment | undefined {
   if (!isIntact(bytes)) return undefined
   const count = bytes.readUInt32BE(4)

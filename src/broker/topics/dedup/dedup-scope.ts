@@ -16,7 +16,7 @@ export function dedupScope(topic: string, scan: PropertyScan): string | undefine
   return `${topic}\u0000${scan.optionalText(PropertyName.PGROUP) ?? ''}\u0000${scan.text(index)}`
 }
 
-/** Like `dedupScope`, for a stored message. Undefined if it has no key, or is a copy made by the broker. */
+/** Returns a stored message's deduplication key with its topic. Undefined without one, or for a broker's copy. */
 export function dedupScopeOf(record: RecordScan): string | undefined {
   const isCommitted = (record.sysFlag & MessageSysFlag.TRANSACTION_MASK) === MessageSysFlag.TRANSACTION_COMMIT
   if (isCommitted || record.preparedTransactionOffset > 0) return undefined

@@ -1,12 +1,12 @@
 /** Messages with a deduplication key in one part of the log. */
 export interface DedupSegment {
-  /** Log offsets at which the part begins and ends. */
+  /** Log offsets at which the segment's part of the log begins and ends. */
   readonly from: number
   end: number
   /** Store time of the last message, by the clock of the store. */
   lastMs: number
   readonly hashes: number[]
-  /** Log offset of each message, by index in `hashes`. */
+  /** Log offset of each message, in the same order as the key hashes in `hashes`. */
   readonly offsets: number[]
 }
 
@@ -30,7 +30,7 @@ export class DedupWindow {
     return this.#offsets.size
   }
 
-  /** The segment that still grows. */
+  /** The newest segment, to which new keys are added. */
   get open(): Readonly<DedupSegment> {
     return this.#open
   }

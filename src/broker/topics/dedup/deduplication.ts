@@ -31,7 +31,7 @@ const SEGMENT_BYTES = 64 * 1024 * 1024
 /** Estimated memory per deduplication key. */
 const KEY_BYTES = 100
 
-/** The window, and `dedupKeysMax` keys, are split into at least this many segments. */
+/** A segment holds at most 1/n of the deduplication window and of `dedupKeysMax`, where n is this number. */
 const SEGMENTS_PER_WINDOW = 8
 
 const SWEEP_MS_MIN = 1000
@@ -59,8 +59,8 @@ export class Deduplication implements BrokerFeature {
   /** Messages that are being stored, by qualified key. They stay here until they can be read from the log. */
   readonly #pending = new Map<string, PendingFirstMessage>()
   readonly #storedButUnconfirmed: PendingFirstMessage[] = []
-  /** The qualified deduplication key of the prepared message, if no earlier message has it. */
-  #newScope: string | undefined
+  /** The qualified deduplication key of the message about to be stored, if no earlier message has that key. */
+  #newQualifiedKey: string | undefined
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
   /** Monotonic time at which the open segment began. */
@@ -114,7 +114,7 @@ export class Deduplication implements BrokerFeature {
     this.#openedMs = this.#clock.monoMs()
     this.#evict()
     this.#scope.every(
-      () => this.#sweepMs(),
+      () => this.#sweepIntervalMs(),
       () => this.#sweep(),
     )
   }
@@ -146,7 +146,7 @@ export class Deduplication implements BrokerFeature {
    * @returns undefined if there is none, or if the message has no key
    */
   find(message: IncomingMessage, properties: StoredProperties): FirstMessage | undefined {
-    this.#newScope = undefined
+    this.#newQualifiedKey = undefined
     const scope = dedupScope(message.topicName, properties.scan)
     if (scope === undefined) return undefined
     this.#dropReadable()
@@ -155,13 +155,13 @@ export class Deduplication implements BrokerFeature {
     const isObsolete = pending && pending.physicalOffset >= 0 && pending.physicalOffset < deletedEnd
     const first = isObsolete ? undefined : (pending ?? this.#findInLog(scope, deletedEnd))
     if (first) this.repeatedCount++
-    else this.#newScope = scope
+    else this.#newQualifiedKey = scope
     return first
   }
 
-  /** Cancels the deduplication of the prepared message, which is not going to be stored. */
+  /** Forgets the deduplication key of the message being prepared, because that message will not be stored. */
   cancelPrepared(): void {
-    this.#newScope = undefined
+    this.#newQualifiedKey = undefined
   }
 
   /**
@@ -170,9 +170,9 @@ export class Deduplication implements BrokerFeature {
    *   message has no key
    */
   begin(queueId: number, sender: UniqueKeyPosition): PendingFirstMessage | undefined {
-    const scope = this.#newScope
+    const scope = this.#newQualifiedKey
     if (scope === undefined) return undefined
-    this.#newScope = undefined
+    this.#newQualifiedKey = undefined
     const first = new PendingFirstMessage({
       scope,
       turn: this.#turn,
@@ -185,7 +185,7 @@ export class Deduplication implements BrokerFeature {
     return first
   }
 
-  /** Called when the store refuses the message at once. */
+  /** Forgets a pending deduplication key, because the store has refused its message at once. */
   refused({ scope }: PendingFirstMessage): void {
     this.#pending.delete(scope)
   }
@@ -248,20 +248,20 @@ export class Deduplication implements BrokerFeature {
   #restore(segments: ReturnType<DedupFiles['load']>, end: number): void {
     let from = this.#windowBegin()
     for (const segment of segments) {
-      // Close the open segment here. If it spanned the restored one, it could replace its file without its keys.
-      if (segment.from > from && this.#read(from, segment.from) > 0)
+      // Close the open segment before the restored one. Otherwise its file could overwrite that one's, losing keys.
+      if (segment.from > from && this.#addKeysFromLog(from, segment.from) > 0)
         this.#window.close(segment.from, this.#store.time.nowMs())
       this.#window.restore(segment)
       from = Math.max(from, segment.end)
     }
-    const count = this.#read(from, end)
+    const count = this.#addKeysFromLog(from, end)
     this.#log.info({ count, from }, 'read deduplication keys from the log')
     if (end - from > SEGMENT_BYTES / 4)
       this.#files.writeSync(this.#window.close(end, this.#store.time.nowMs()))
   }
 
   /** Adds the keys from a range of the log. @returns the number of messages with keys */
-  #read(from: number, end: number): number {
+  #addKeysFromLog(from: number, end: number): number {
     const windowBeginMs = this.#store.time.timeBefore(this.#settings.dedupWindowMs)
     let count = 0
     for (const record of recordsAndTraces(this.#store, from, end)) {
@@ -288,7 +288,7 @@ export class Deduplication implements BrokerFeature {
     return begin
   }
 
-  #sweepMs(): number {
+  #sweepIntervalMs(): number {
     return Math.min(
       Math.max(this.#settings.dedupWindowMs / (2 * SEGMENTS_PER_WINDOW), SWEEP_MS_MIN),
       SWEEP_MS_MAX,

@@ -55,7 +55,7 @@ export class PendingFirstMessage implements FirstMessage, AppendWaiter {
   readonly #turn: Turn
   readonly #queueId: number
   readonly #onEnd: (first: PendingFirstMessage, isStored: boolean) => void
-  readonly #waiting: { readonly waiter: AppendWaiter; readonly token: number }[] = []
+  readonly #duplicateWaiters: { readonly waiter: AppendWaiter; readonly token: number }[] = []
   #result: { readonly outcome: AppendOutcome; readonly place: MessagePosition } | undefined
 
   constructor(parts: {
@@ -78,7 +78,7 @@ export class PendingFirstMessage implements FirstMessage, AppendWaiter {
   answerDuplicate(waiter: AppendWaiter | undefined, token: number): number {
     const result = this.#result
     if (waiter && result) this.#turn.addWork(() => notify(waiter, token, result.outcome, result.place))
-    else if (waiter) this.#waiting.push({ waiter, token })
+    else if (waiter) this.#duplicateWaiters.push({ waiter, token })
     return this.physicalOffset
   }
 
@@ -93,7 +93,7 @@ export class PendingFirstMessage implements FirstMessage, AppendWaiter {
     this.#result = { outcome, place }
     this.physicalOffset = physicalOffset
     this.#onEnd(this, outcome !== 'notWritable')
-    for (const { waiter, token } of this.#waiting.splice(0)) notify(waiter, token, outcome, place)
+    for (const { waiter, token } of this.#duplicateWaiters.splice(0)) notify(waiter, token, outcome, place)
   }
 }
 

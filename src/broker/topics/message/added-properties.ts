@@ -30,8 +30,8 @@ export const EARLIER_FAILURE_PROPERTIES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Properties that a redriven copy in a retry topic may drop to fit, least useful first. It keeps TERN_RETRY_GROUP,
- * because tracing its owner would otherwise follow the RETRY_TOPIC that the sender has chosen.
+ * Properties that a redriven dead letter may drop to fit into a record, least useful first. TERN_RETRY_GROUP stays:
+ * without it, the retry's owner would be derived from RETRY_TOPIC, which the sender controls.
  */
 export const DROPPABLE_IN_REDRIVE: readonly string[] = [
   DLQ_REASON,
@@ -48,7 +48,7 @@ export const DROPPABLE_IN_REDRIVE: readonly string[] = [
   PropertyName.ORIGIN_MESSAGE_ID,
 ]
 
-/** Properties that other messages in a retry topic may drop to fit into a record. */
+/** Properties that a retry (other than a redriven dead letter) may drop to fit into a record. */
 export const DROPPABLE_IN_RETRY: readonly string[] = [...DROPPABLE_IN_REDRIVE, PropertyName.TERN_RETRY_GROUP]
 
 /**

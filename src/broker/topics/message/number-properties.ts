@@ -27,7 +27,7 @@ const NUMERIC_PROPERTIES: readonly (readonly [name: string, max: number])[] = [
   [PropertyName.INNER_BASE, Number.MAX_SAFE_INTEGER],
 ]
 
-/** Whether a message has a numeric property, even an empty one. One call suffices per property layout. */
+/** Whether a message has a numeric property, even an empty one. Depends only on the property names' layout. */
 export function hasNumericProperties(scan: PropertyScan): boolean {
   return NUMERIC_PROPERTIES.some(([name]) => scan.find(name) >= 0 || scan.isEmpty(name))
 }
@@ -45,12 +45,12 @@ export function checkNumericProperties(scan: PropertyScan): void {
     if (text === undefined || Math.abs(javaInteger(text)) <= max) continue
     throw new MqError(
       'messageIllegal',
-      `property ${name} ${faultOf(text, max)}: ${JSON.stringify(text.slice(0, 40))}`,
+      `property ${name} ${numberProblemText(text, max)}: ${JSON.stringify(text.slice(0, 40))}`,
     )
   }
 }
 
-function faultOf(text: string, max: number): string {
+function numberProblemText(text: string, max: number): string {
   if (!/^[+-]?\d+$/.test(text)) return 'is not an integer'
   return text.startsWith('-') ? `is too small, less than -${max}` : `is too large, more than ${max}`
 }

@@ -46,7 +46,7 @@ const SHARED_AT = SCRATCH_BYTES
  */
 export class StoredProperties {
   readonly buffer: Buffer = Buffer.allocUnsafeSlow(2 * SCRATCH_BYTES)
-  /** Range of the properties in `buffer`. After `join`, it does not include those in `front`. */
+  /** Start of the properties in `buffer`. For a batch message, the range has only those shared by the batch. */
   at = 0
   end = 0
   /** The properties of a single batch message, which precede the shared ones in `buffer`. */
@@ -60,11 +60,11 @@ export class StoredProperties {
   readonly #sentScan = new PropertyScan()
   readonly #changedScan = new PropertyScan()
   readonly #storedAgainScan = new PropertyScan()
-  /** After `finish`, a scan of the client's properties and the unique key. `set` replaces this scan. */
+  /** The parsed client properties and unique key, valid after `finish`. `set` replaces this object. */
   scan = this.#sentScan
   /** Scan of the properties that all messages of a batch share (see `storeAsShared`). */
   readonly shared = new PropertyScan()
-  /** Scan of `front`. It is separate from `scan`, so that each keeps its cached layout if `combine` follows `join`. */
+  /** Parser for a batch message's own properties. It is separate from `scan`, so that each keeps its cached layout. */
   readonly #frontScan = new PropertyScan()
   readonly #target = new ByteView()
   readonly #source = new ByteView()
@@ -72,27 +72,27 @@ export class StoredProperties {
   #isJoined = false
   /** Whether a consumer has sent the message back. Its size is then checked later, by `makeRoom`. */
   #isSentBack = false
-  /** Version of the property layout. It changes when `join` finds other property names or positions. */
+  /** Changes whenever a batch message has other property names or positions than the previous one. */
   joinedLayout = 0
-  /** Whether, after `join`, the keys (below: tags, WAIT) come from each message and not from its batch. */
+  /** Whether the KEYS property comes from each message of a batch, rather than from the batch's shared properties. */
   doKeysVary = true
   doTagsVary = true
   doesWaitVary = true
-  /** Whether `join` can use the message's and the batch's properties unchanged, for the last checked layouts. */
+  /** Cached result: whether a message's and its batch's properties can be concatenated without changes. */
   #isJoinable = false
   #checkedLayout = 0
-  /** Layout of properties that can be stored unchanged: none must be removed, and there is a unique key. */
+  /** Id of the last property layout that needed no change: nothing to remove, and a unique key present. */
   #plainLayout = 0
   #checkedSharedLayout = 0
   /**
-   * Looks for a unique key first if the previous message had none. `scan` then sees properties only with their key, so
-   * each scan keeps its cached layout.
+   * Checks for a unique key if the previous message had none. It is separate from `scan`, which then parses only
+   * properties with a key, so that both keep their cached layout.
    */
   readonly #keylessScan = new PropertyScan()
   #wasKeyless = false
   /** The value of `end` after `finish`; -1 if the properties have changed since. */
   #finishedEnd = -1
-  /** Whether properties with the layout `#numbersLayout` include numeric ones. */
+  /** Cached result: whether the last checked property layout (`#numbersLayout`) has numeric properties. */
   #hasNumericProperties = false
   #numbersLayout = 0
   /** End of the batch's shared properties in `buffer`. The broker's own properties follow. */
@@ -114,7 +114,7 @@ export class StoredProperties {
     this.buffer[SHARED_AT - 1] = SEPARATOR
   }
 
-  /** Maximum number of bytes that `finish` adds. */
+  /** Maximum size of the properties that the broker adds to a message in `finish`. */
   get ownBytes(): number {
     return this.#brokerProperties.length + UNIQUE_KEY_BYTES_MAX
   }
@@ -132,7 +132,7 @@ export class StoredProperties {
   /** Adds properties in the format of the log. */
   add(source: Buffer, at: number, end: number): void {
     this.ensureSeparator()
-    this.#checkRoom(end - at)
+    this.#checkBufferRoom(end - at)
     this.#source.of(source)
     this.end = copyBytes(this.#target, this.end, this.#source, at, end)
   }
@@ -155,7 +155,7 @@ export class StoredProperties {
   /** Adds properties from within a JSON string. */
   addEscaped(source: Buffer, at: number, end: number): void {
     this.ensureSeparator()
-    this.#checkRoom(end - at)
+    this.#checkBufferRoom(end - at)
     this.end = unescapeJson(source, at, end, this.buffer, this.end)
   }
 
@@ -242,7 +242,7 @@ export class StoredProperties {
     this.#isSentBack = isReturned
     if (!isReturned) this.#checkSize(PROPERTIES_BYTES_MAX)
     if (isStoredAgain) return
-    this.#checkCount(isCrowded ? scan.count - this.#countOf(PROPERTIES_ADDED_LATER) : scan.count)
+    this.#checkPropertyCount(isCrowded ? scan.count - this.#countPresent(PROPERTIES_ADDED_LATER) : scan.count)
     if (scan.layout !== this.#numbersLayout) {
       this.#hasNumericProperties = hasNumericProperties(scan)
       this.#numbersLayout = scan.layout
@@ -280,7 +280,7 @@ export class StoredProperties {
 
   readonly #isOwn = (name: string): boolean => this.#ownNames.includes(name)
 
-  #countOf(names: readonly string[]): number {
+  #countPresent(names: readonly string[]): number {
     return names.filter((name) => this.scan.find(name) >= 0).length
   }
 
@@ -374,7 +374,7 @@ export class StoredProperties {
       throw new MqError('messageIllegal', `the message properties have ${bytes} bytes, more than ${bytesMax}`)
   }
 
-  #checkCount(count: number): void {
+  #checkPropertyCount(count: number): void {
     if (count > INCOMING_PROPERTIES_MAX)
       throw new MqError(
         'messageIllegal',
@@ -382,7 +382,7 @@ export class StoredProperties {
       )
   }
 
-  #checkRoom(bytes: number): void {
+  #checkBufferRoom(bytes: number): void {
     if (this.end + bytes > SCRATCH_BYTES - PROPERTIES_BYTES_MAX) {
       throw new MqError(
         'messageIllegal',

@@ -37,7 +37,7 @@ interface ClosingQueuesParts {
 export class ClosingQueues implements BrokerFeature {
   readonly #parts: ClosingQueuesParts
   /** Topics with more open queues than configured, and topics with more write queues than read queues. */
-  readonly #watched = new Set<Topic>()
+  readonly #watchedTopics = new Set<Topic>()
   #hasFailed = false
 
   constructor(parts: ClosingQueuesParts) {
@@ -100,7 +100,7 @@ export class ClosingQueues implements BrokerFeature {
   async #checkWatchedTopics(): Promise<void> {
     if (this.#hasFailed) this.#startHiddenQueueSearch()
     const slices = new WorkSlices(this.#parts.clock, TOPICS_PER_SLICE)
-    for (const topic of this.#watched) {
+    for (const topic of this.#watchedTopics) {
       const before = topic.readQueueNums
       unlessUnreadable(() => this.#updateOpenQueues(topic, before, before))
       if (topic.readQueueNums !== before && !topic.isDeleted) this.#parts.topics.notifyQueuesChanged(topic)
@@ -128,8 +128,8 @@ export class ClosingQueues implements BrokerFeature {
       )
     }
     topic.readQueueNums = isKept ? open : config.readQueueNums
-    if (!isOver && (isKept || isWrittenBeyond)) this.#watched.add(topic)
-    else this.#watched.delete(topic)
+    if (!isOver && (isKept || isWrittenBeyond)) this.#watchedTopics.add(topic)
+    else this.#watchedTopics.delete(topic)
   }
 
   #neededQueueCount(topic: Topic, there: number, before: number): number {

@@ -50,15 +50,15 @@ export class GroupTopicState {
   readonly group: string
   readonly topic: string
   isDeleted = false
-  /** Number of first commits and rewinds since startup. Only the loss of such a commit can skip messages. */
+  /** Number of first commits and offset rewinds since startup. Only losing such a commit can skip messages. */
   startCount = 0
   /** The subscription that the group sends with its pulls and pops, instead of in heartbeats. */
   implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
-  /** Fetched messages. */
+  /** Traffic counters for the messages that the group has fetched. */
   readonly gets = new QueueTraffic()
   readonly activity = new QueueActivity()
   readonly filters = new FilterHistory()
-  /** Messages returned for a retry. Undefined if there were none. */
+  /** Traffic counters for messages that the group sent back for a retry. Undefined if there were none. */
   backs: Traffic | undefined
   /** Messages that became dead letters. Undefined if there were none. */
   deadLetters: Traffic | undefined
@@ -67,7 +67,7 @@ export class GroupTopicState {
   checkPoints: Traffic | undefined
   /** Range in which the group holds popped messages, by queue id. Used by recovery if the revive log is damaged. */
   popRanges: Map<number, PopRange> | undefined
-  /** Highest offset before a rewind, by queue id. Saved in the table's file; a journal replay derives later ones. */
+  /** The group's highest offset before it was moved back, by queue id. A journal replay derives unsaved ones. */
   rewinds: Map<number, number> | undefined
   /** Number of messages that pulls delivered again, for example after a rebalance (apache/rocketmq#2837). */
   redeliveredCount = 0
@@ -224,7 +224,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   readonly #byGroup = new StateIndex<GroupTopicState>()
   readonly #byTopic = new StateIndex<GroupTopicState>()
   /** Caches the last state that `of` has found, to avoid building its key again. */
-  #last: GroupTopicState | undefined
+  #lastFoundState: GroupTopicState | undefined
   /** Queues with commits in this turn. */
   #committed = new Map<GroupTopicState, Set<number>>()
   /** Maximum size of the journal lines that the commits of this turn will need. */
@@ -233,7 +233,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
    * Pending resets by an admin, by `topic@group` and queue id. The next pull of the queue returns
    * the new offset (server-side reset).
    */
-  readonly #resets = new Map<string, Map<number, number>>()
+  readonly #pendingResets = new Map<string, Map<number, number>>()
   readonly #resetCounts = new ResetCounts()
 
   /** @param addWork runs a callback in this turn, before any response is sent */
@@ -245,11 +245,11 @@ export class ConsumerOffsets implements LargeMetadataTable {
 
   /** Returns the state of a group in a topic. Creates it if necessary. */
   of(group: string, topic: string): GroupTopicState {
-    const last = this.#last
+    const last = this.#lastFoundState
     if (last && last.group === group && last.topic === topic && !last.isDeleted) return last
     const key = keyOf(topic, group)
-    this.#last = this.#offsets.get(key)
-    if (this.#last) return this.#last
+    this.#lastFoundState = this.#offsets.get(key)
+    if (this.#lastFoundState) return this.#lastFoundState
     const offsets = new GroupTopicState(group, topic, this.#listener)
     this.#offsets.set(key, offsets)
     this.#byGroup.add(offsets.group, offsets)
@@ -257,13 +257,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
     return offsets
   }
 
-  /** Like `of`, but checks the memory budget before it creates a state. @throws MqError outOfMemory */
+  /** Returns a group's state in a topic, creating it if the memory budget allows. @throws MqError outOfMemory */
   forClientRequest(group: string, topic: string): GroupTopicState {
-    const last = this.#last
+    const last = this.#lastFoundState
     if (!last || last.group !== group || last.topic !== topic || last.isDeleted) {
-      this.#last = this.find(group, topic)
-      // Admit the state as transient, because a first commit in a topic must work even when memory is short.
-      if (!this.#last) this.#memory.admit('groups', STATE_BYTES, { isTransient: true })
+      this.#lastFoundState = this.find(group, topic)
+      // Count the state as transient memory, so that a first commit in a topic works even when memory is short.
+      if (!this.#lastFoundState) this.#memory.admit('groups', STATE_BYTES, { isTransient: true })
     }
     return this.of(group, topic)
   }
@@ -272,7 +272,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     return this.#offsets.size * STATE_BYTES
   }
 
-  /** Same as `of`, but does not create the state. */
+  /** Returns the state of a group in a topic, or undefined if there is none. */
   find(group: string, topic: string): GroupTopicState | undefined {
     return this.#offsets.get(keyOf(topic, group))
   }
@@ -297,7 +297,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     return this.#byTopic.of(topic)
   }
 
-  /** Frees a state without offsets. It is in no file, so nothing is written. */
+  /** Frees a group's state in a topic if it has no offsets. Such a state is in no file, so nothing is written. */
   release(state: GroupTopicState): void {
     this.#forget(keyOf(state.topic, state.group), state)
   }
@@ -329,8 +329,8 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.of(group, topic).commit(queueId, offset)
     this.of(group, topic).changedQueues?.add(queueId)
     const key = keyOf(topic, group)
-    const queues = this.#resets.get(key) ?? new Map<number, number>()
-    this.#resets.set(key, queues.set(queueId, offset))
+    const queues = this.#pendingResets.get(key) ?? new Map<number, number>()
+    this.#pendingResets.set(key, queues.set(queueId, offset))
     this.#journalChange(`!${key} ${queueId} ${offset} ${this.#resetCounts.add(key)}`)
   }
 
@@ -352,13 +352,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
 
   /** Whether a reset is pending for the next pull of the queue. Until then, commits are ignored. */
   hasReset(group: string, topic: string, queueId: number): boolean {
-    return this.#resets.size > 0 && this.#resets.get(keyOf(topic, group))?.has(queueId) === true
+    return this.#pendingResets.size > 0 && this.#pendingResets.get(keyOf(topic, group))?.has(queueId) === true
   }
 
   /** Removes and returns the pending reset of a queue, if any. */
   takeReset(group: string, topic: string, queueId: number): number | undefined {
-    if (this.#resets.size === 0) return undefined
-    const queues = this.#resets.get(keyOf(topic, group))
+    if (this.#pendingResets.size === 0) return undefined
+    const queues = this.#pendingResets.get(keyOf(topic, group))
     const offset = queues?.get(queueId)
     if (offset === undefined) return undefined
     this.#removeReset(keyOf(topic, group), queueId)
@@ -375,14 +375,14 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    // States can be created before the table is replaced: without offsets, they appear in no file or response.
+    // Creating the states before the table is replaced is safe: without offsets, they appear in no file or response.
     const loaded = new Map<GroupTopicState, number[]>()
     const fields = yield* JsonFields.ofFileInSteps(content, this.fileName, {
       groupTopicMap: () => undefined,
       offsetTable: (key, value, path) => {
         const offsets: number[] = []
         for (const [queueId, offset] of readQueueOffsets(value, path)) putOffset(offsets, queueId, offset)
-        const state = this.#ofKey(key)
+        const state = this.#stateOfKey(key)
         if (state) loaded.set(state, offsets)
       },
     })
@@ -390,7 +390,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const own = decodeOffsetExtensions(fields)
     return () => {
       this.#replaceOffsets(loaded)
-      this.#resets.clear()
+      this.#pendingResets.clear()
       this.dataVersion = dataVersion
       this.#loadExtraFields(own)
     }
@@ -401,7 +401,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     loaded.forEach((offsets, state) => {
       if (state.isDeleted) {
         loaded.delete(state)
-        // `forEach` also visits the entry that is added here.
+        // Adding to the map is safe here: the running `forEach` also processes the new entry.
         loaded.set(this.of(state.group, state.topic), offsets)
       } else state.replace(offsets)
     })
@@ -415,13 +415,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
 
   #loadExtraFields(own: OffsetExtensions): void {
     this.#resetCounts.load(own)
-    for (const [key, queues] of own.resets) this.#resets.set(key, new Map(queues))
+    for (const [key, queues] of own.resets) this.#pendingResets.set(key, new Map(queues))
     for (const [key, queues] of own.rewinds) {
-      const offsets = this.#ofKey(key)
+      const offsets = this.#stateOfKey(key)
       if (offsets) offsets.rewinds = new Map(queues)
     }
     for (const [key, queues] of own.popRanges) {
-      const offsets = this.#ofKey(key)
+      const offsets = this.#stateOfKey(key)
       if (offsets) offsets.popRanges = new Map(queues)
     }
   }
@@ -435,10 +435,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
       if (known) this.#forget(key, known)
       // In a deletion line, the second field is the reset count, not a queue id.
       this.#resetCounts.add(key, Number(queueId ?? 0))
-      this.#resets.delete(key)
+      this.#pendingResets.delete(key)
     } else if (text[0] === '.') this.#removeReset(key, Number(queueId))
     else if (text[0] === '!') {
-      this.#resets.set(key, (this.#resets.get(key) ?? new Map()).set(Number(queueId), Number(offset)))
+      this.#pendingResets.set(
+        key,
+        (this.#pendingResets.get(key) ?? new Map()).set(Number(queueId), Number(offset)),
+      )
       // Journal lines of older versions have no reset count.
       this.#resetCounts.add(key, Number(rest[0] ?? 0))
     } else {
@@ -462,19 +465,19 @@ export class ConsumerOffsets implements LargeMetadataTable {
           new Map(Array.from(ranges, ([queueId, range]) => [queueId, { ...range }])),
         )
     }
-    const resets = new Map(Array.from(this.#resets, ([key, queues]) => [key, new Map(queues)]))
+    const resets = new Map(Array.from(this.#pendingResets, ([key, queues]) => [key, new Map(queues)]))
     return consumerOffsetsJson(this.list(), { resets, popRanges, rewinds, ...this.#resetCounts.fields })
   }
 
-  #ofKey(key: string): GroupTopicState | undefined {
+  #stateOfKey(key: string): GroupTopicState | undefined {
     const at = key.indexOf('@')
     return at < 0 ? undefined : this.of(key.slice(at + 1), key.slice(0, at))
   }
 
   #removeReset(key: string, queueId: number): void {
-    const queues = this.#resets.get(key)
+    const queues = this.#pendingResets.get(key)
     queues?.delete(queueId)
-    if (queues?.size === 0) this.#resets.delete(key)
+    if (queues?.size === 0) this.#pendingResets.delete(key)
   }
 
   #journalChange(text: string): void {
@@ -492,7 +495,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.#byGroup.delete(offsets.group, offsets)
     this.#byTopic.delete(offsets.topic, offsets)
     this.#committed.delete(offsets)
-    this.#resets.delete(key)
+    this.#pendingResets.delete(key)
   }
 
   readonly #listener: CommitListener = {

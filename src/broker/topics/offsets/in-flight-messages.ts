@@ -8,7 +8,7 @@ import type { GroupTopicState } from './consumer-offsets.ts'
  * drains and deletions must count them.
  */
 export interface InFlightMessages {
-  /** Whether a group is set to consume a topic by pops instead of pulls. */
+  /** Whether a group is configured to consume a topic by pops instead of pulls. */
   isPopping(group: string, topic: string): boolean
   /** Whether the group has recently popped from the topic. */
   hasPopped(group: string, topic: string): boolean
@@ -25,7 +25,7 @@ export interface InFlightMessages {
   ): void
   /** Whether deleting a retry topic could lose messages of an owner other than the given one. */
   isNeededByOthers(retryTopic: string, owner: RetryOwner): boolean
-  /** Releases an owner's in-flight messages, and skips its retries. */
+  /** Releases the in-flight messages of a retry owner (a group and topic), and skips its retries. */
   drop(owner: RetryOwner): void
 }
 

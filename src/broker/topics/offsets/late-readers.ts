@@ -32,7 +32,7 @@ interface LateReadersParts {
 export class LateReaders {
   readonly #parts: LateReadersParts
   #losses: readonly LogEpoch[] = []
-  /** The queues for which each connection has passed the check, so that its later pulls need no table lookup. */
+  /** By connection: the queues in which the client was checked for reading lost messages, so later pulls skip that. */
   readonly #checkedQueues = new Map<number, WeakMap<GroupTopicState, Set<number>>>()
   /** The last offset that a client has looked up, by connection and queue. */
   readonly #lookedUpOffsets = new Map<string, number>()
@@ -41,7 +41,7 @@ export class LateReaders {
     this.#parts = parts
   }
 
-  get isExpecting(): boolean {
+  get isChecking(): boolean {
     const losses = this.#losses
     return losses.length > 0 && this.#isInLog(losses[losses.length - 1] as LogEpoch)
   }
@@ -61,13 +61,13 @@ export class LateReaders {
    * @returns the same offset
    */
   recordLookup(connectionId: number, queue: TopicQueue, offset: number): number {
-    if (this.isExpecting)
+    if (this.isChecking)
       setNewest(this.#lookedUpOffsets, lookupKeyOf(connectionId, queue), offset, LOOKUPS_MAX)
     return offset
   }
 
   /** Whether this is the last offset that a client has looked up in a queue. */
-  wasTold(connectionId: number, queue: TopicQueue, offset: number): boolean {
+  wasLookedUp(connectionId: number, queue: TopicQueue, offset: number): boolean {
     return this.#lookedUpOffsets.get(lookupKeyOf(connectionId, queue)) === offset
   }
 
@@ -78,10 +78,10 @@ export class LateReaders {
   checkPull(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): void {
     if (this.#isChecked(connectionId, group, queue) || this.#resetIfAhead(connectionId, group, queue, offset))
       return
-    if (!this.#parts.readersAhead.isExpecting) this.markChecked(connectionId, group, queue)
+    if (!this.#parts.readersAhead.isChecking) this.markChecked(connectionId, group, queue)
   }
 
-  /** Like `checkPull`, for a commit. A client that reads at a slave may never pull here, so a reset ends its check. */
+  /** Whether a commit is valid after a log loss. An offset reset ends the check: the client may only pull at slaves. */
   mayCommit(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): boolean {
     if (
       this.#isChecked(connectionId, group, queue) ||
@@ -121,7 +121,7 @@ export class LateReaders {
     const [{ group, topic }, { queueId }] = [state, queue]
     if (!settings.checkLateConsumers || isSystemGroup(group) || offsets.hasReset(group, topic, queueId))
       return false
-    if (this.wasTold(connectionId, queue, pullOffset)) return false
+    if (this.wasLookedUp(connectionId, queue, pullOffset)) return false
     const client = this.#broadcastClientIdOf(connectionId, state)
     const checked = epochs.lastCheckedEpoch(readerKeyOf(state, queue, client))
     const committed = client === '' ? state.get(queueId) : undefined
@@ -139,7 +139,7 @@ export class LateReaders {
     return false
   }
 
-  /** Returns a queue's end at the start of an epoch. It may be inexact if the group has passed all remote records. */
+  /** Returns a queue's end offset at an epoch's start. Approximate if the group is past all records in the bucket. */
   #endAt(queue: ConsumeQueue, { start }: LogEpoch, committed = 0): number {
     const remoteEnd = this.#parts.store.sealed.remoteEnd(queue)
     const exact = (): number => queueEndAt(queue, start)

@@ -9,14 +9,14 @@ const CAUSES = ['start', 'loss', 'restore', 'conflict'] as const
 /** A period in which one master or leader wrote the log. */
 export interface LogEpoch {
   readonly number: number
-  /** Log offset at which it begins. */
+  /** Log offset at which the epoch begins. */
   readonly start: number
   /**
    * Why the epoch began. After `loss` and `restore`, new messages can reuse the offsets of lost ones. `conflict`:
    * another master had a higher epoch.
    */
   readonly cause: (typeof CAUSES)[number]
-  /** Start offset of the preceding epochs that were trimmed from the list. Their records count for this epoch. */
+  /** Log offset at which earlier epochs began that were trimmed from the list. Their records count as this epoch's. */
   readonly droppedStart?: number
   /** Identifies the machine's boot (`bootMarkOf`). Set only if the master confirms messages before syncing them. */
   readonly unsyncedBoot?: string
@@ -31,7 +31,7 @@ const NUMBER_MIN = 2 ** 24
 const EPOCH_BASE_MS = 1_577_836_800_000
 const CLOCK_NUMBER_MAX = 2 ** 31 - 2 ** 24
 
-/** Minimum time between conflict epochs: any client can cause one, and it makes all consumers check positions. */
+/** Minimum time between epochs with cause `conflict`: any client can trigger one, and all consumers must recheck. */
 const CONFLICT_PAUSE_SECONDS = 60
 
 const EPOCHS_MAX = 500
@@ -40,10 +40,10 @@ const READERS_MAX = 200_000
 const EPOCH_LIST_KEY = 'epochs'
 const NO_EPOCHS: readonly LogEpoch[] = []
 
-/** The list of epochs, or the last epoch for which a reader was checked. */
+/** A value of the epoch table: the list of epochs, or the last epoch for which a reader was checked. */
 type Entry = readonly LogEpoch[] | number
 
-const entries = jsonEntries<Entry>({
+const entryJsonCodec = jsonEntries<Entry>({
   read: (fields) =>
     fields.has('checked')
       ? fields.integer('checked')
@@ -58,16 +58,17 @@ const entries = jsonEntries<Entry>({
     typeof entry === 'number' ? { checked: entry } : { epochs: entry.map((each) => ({ ...each })) },
 })
 
-/** Prefix of each line: TernMQ 0.2.0 reads two numbers and drops the rest, but would refuse a separate table. */
+/** Prefix of each line. With it, TernMQ 0.2.0 reads two numbers and skips the rest; it would refuse a new table. */
 const LEGACY_LINE_PREFIX = '0 0 '
 const codec: TableCodec<Entry> = {
-  encodeLine: (key, value, isDeleted) => LEGACY_LINE_PREFIX + entries.encodeLine(key, value, isDeleted),
+  encodeLine: (key, value, isDeleted) =>
+    LEGACY_LINE_PREFIX + entryJsonCodec.encodeLine(key, value, isDeleted),
   decodeLine: (text) =>
     text.startsWith(LEGACY_LINE_PREFIX)
-      ? entries.decodeLine(text.slice(LEGACY_LINE_PREFIX.length))
+      ? entryJsonCodec.decodeLine(text.slice(LEGACY_LINE_PREFIX.length))
       : ['', undefined],
-  encodeFile: (all) => ({ logEnd: 0, beganMs: 0, ...entries.encodeFile(all) }),
-  decodeFile: (fields) => (fields.has('entries') ? entries.decodeFile(fields) : []),
+  encodeFile: (all) => ({ logEnd: 0, beganMs: 0, ...entryJsonCodec.encodeFile(all) }),
+  decodeFile: (fields) => (fields.has('entries') ? entryJsonCodec.decodeFile(fields) : []),
 }
 
 /**
@@ -84,7 +85,7 @@ export class LogEpochs {
     codec,
   })
   readonly #clock: Pick<Clock, 'nowMs'>
-  /** Index of the last result of `numberAt`. */
+  /** Cached position in the epoch list of the last lookup by log offset. */
   #cursor = 0
 
   constructor(clock: Pick<Clock, 'nowMs'>) {
@@ -111,7 +112,7 @@ export class LogEpochs {
     )
   }
 
-  /** Begins an epoch above that of a rival or lost master. The clock caps numbers, so no client can use them up. */
+  /** Begins an epoch above another master's. Ignores a number ahead of the clock, so no client can use them up. */
   beginAbove(number: number, logEnd: number): void {
     if (this.list.at(-1)?.cause === 'conflict' && this.numberFromClock < this.last + CONFLICT_PAUSE_SECONDS)
       return
@@ -150,7 +151,7 @@ export class LogEpochs {
     return { number: list[at - 1]?.number ?? number, next: list[at] }
   }
 
-  /** The last epoch for which a reader was checked. With a full table all count as checked, or resets would repeat. */
+  /** Returns the last epoch in which a reader was checked for lost messages. In a full table all count as checked. */
   lastCheckedEpoch(reader: string): number {
     const entry = this.table.get(reader)
     if (typeof entry === 'number') return entry
@@ -167,7 +168,7 @@ export class LogEpochs {
       if (typeof entry === 'number' && entry < before) this.table.delete(key)
   }
 
-  /** The number that the clock gives to an epoch that begins now. */
+  /** The number for an epoch that begins now, derived from the wall clock. */
   get numberFromClock(): number {
     const seconds = Math.floor((this.#clock.nowMs() - EPOCH_BASE_MS) / 1000)
     return seconds > CLOCK_NUMBER_MAX ? 0 : seconds

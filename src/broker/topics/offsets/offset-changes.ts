@@ -9,7 +9,7 @@ import {
 import { KeyedTable } from '../../tables/metadata/keyed-table.ts'
 import type { TableCodec } from '../../tables/metadata/table-codec.ts'
 
-/** Maximum number of changes. The oldest are deleted first. */
+/** Maximum number of recorded offset changes. The oldest are deleted first. */
 const CHANGES_MAX = 200
 
 const codec: TableCodec<OffsetChange, number> = {
@@ -40,7 +40,7 @@ export class OffsetChanges extends KeyedTable<OffsetChange, number> {
       codec,
     })
     this.#clock = clock
-    this.onLoaded = () => this.#trim()
+    this.onLoaded = () => this.#dropOldest()
   }
 
   /** Returns the changes, newest first. */
@@ -49,12 +49,12 @@ export class OffsetChanges extends KeyedTable<OffsetChange, number> {
   }
 
   /** Adds a change. Changes that move no offset are not stored. */
-  note(made: Omit<OffsetChange, 'id' | 'timestampMs'>): OffsetChange {
+  record(made: Omit<OffsetChange, 'id' | 'timestampMs'>): OffsetChange {
     const id = this.#lastId + 1
     const change = { id, timestampMs: this.#clock.nowMs(), ...made }
     if (made.moves.length === 0) return change
     this.set(id, change)
-    this.#trim()
+    this.#dropOldest()
     return change
   }
 
@@ -63,7 +63,7 @@ export class OffsetChanges extends KeyedTable<OffsetChange, number> {
   }
 
   /** Drops the oldest changes. Each replica does so itself, because the journal has no line for a deletion. */
-  #trim(): void {
+  #dropOldest(): void {
     const lastId = this.#lastId
     for (const id of this.all.keys()) if (id <= lastId - CHANGES_MAX) this.entries.delete(id)
   }

@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { Metadata } from '../../tables/metadata/metadata.ts'
 
-/** @throws MqError notWritable if the disk is too full to store an offset commit, so that a kill would lose it */
+/** Checks that the disk has room for an offset commit. @throws MqError notWritable if a kill would lose the commit */
 export function requireOffsetRoom({
   metadata,
   store,

@@ -2,27 +2,27 @@
 export class QueueActivity {
   wasPopped = false
   /** Id of the connection of the last pull, by queue id. */
-  readonly #pullers: number[] = []
+  readonly #pullConnectionIds: number[] = []
   /** Monotonic time of the last change of the offset, by queue id. */
   readonly #offsetChangedMs: number[] = []
   /** Range of messages that the filter has rejected in the last pull, by queue id. */
   #rejected: Map<number, { from: number; end: number }> | undefined
 
   recordPull(queueId: number, connectionId: number, offset: number): void {
-    while (this.#pullers.length < queueId) this.#pullers.push(-1)
-    this.#pullers[queueId] = connectionId
-    // The client reads the rejected messages again, perhaps with another filter.
+    while (this.#pullConnectionIds.length < queueId) this.#pullConnectionIds.push(-1)
+    this.#pullConnectionIds[queueId] = connectionId
+    // Forget the rejected range, because the client reads those messages again, perhaps with another filter.
     if (this.#rejected && offset < (this.#rejected.get(queueId)?.end ?? 0)) this.#rejected.delete(queueId)
   }
 
-  /** Called when the queues are reassigned. */
+  /** Forgets which connections have pulled the queues. Called when the queues are reassigned. */
   forgetPullers(): void {
-    this.#pullers.length = 0
+    this.#pullConnectionIds.length = 0
   }
 
   /** Returns the connection of the last pull. Undefined or negative if there was none. */
   pullerOf(queueId: number): number | undefined {
-    return this.#pullers[queueId]
+    return this.#pullConnectionIds[queueId]
   }
 
   moved(queueId: number, monoMs: number): void {

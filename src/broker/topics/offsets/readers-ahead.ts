@@ -9,8 +9,8 @@ import { queueEndAt } from './log-epochs.ts'
 import type { GroupQueue, ReadRange } from './slave-reads.ts'
 
 /**
- * How long every connection is checked after a log loss; nobody can seek forward in this time. Consumers reload routes
- * every 30 s, and may have been suspended. `LateReaders` takes over afterwards.
+ * How long all pulls are checked for offsets of lost messages; seeking forward is impossible meanwhile. Consumers
+ * reload routes every 30 s, and may have been suspended. `LateReaders` takes over afterwards.
  */
 const CHECK_PERIOD_MS = 300_000
 
@@ -38,16 +38,16 @@ export class ReadersAhead {
   readonly #offsets: ConsumerOffsets
   readonly #readAtSlaves: (queue: GroupQueue) => Promise<readonly ReadRange[]> | undefined
   readonly #wasLookedUp: (connectionId: number, queue: TopicQueue, offset: number) => boolean
-  /** End of the log at the takeover. No consumer can have read later messages before then. */
+  /** End of the log at the takeover. A consumer that had read beyond it has read lost messages. */
   #logEnd = Number.POSITIVE_INFINITY
-  #untilMs = 0
+  #checkUntilMs = 0
   #cause: 'loss' | 'restore' = 'loss'
   /** Each group's committed offsets at the takeover, by queue id. */
   readonly #offsetsAtTakeover = new Map<GroupTopicState, readonly number[]>()
   /** The end offset that each queue had at the takeover. */
   readonly #queueEndsAtTakeover = new Map<ConsumeQueue, number>()
   /** Offsets that each connection has reached since the start, by group and queue. */
-  readonly #reached = new Map<string, number>()
+  readonly #reachedOffsets = new Map<string, number>()
   /** Offsets about which slaves were asked, by connection, group and queue. */
   readonly #slaveQueries = new Map<string, { readonly offset: number; isAnswered: boolean }>()
 
@@ -59,20 +59,20 @@ export class ReadersAhead {
     readonly replication:
       | { readAtSlaves?(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined }
       | undefined
-    readonly lateReaders: { wasTold(connectionId: number, queue: TopicQueue, offset: number): boolean }
+    readonly lateReaders: { wasLookedUp(connectionId: number, queue: TopicQueue, offset: number): boolean }
   }) {
     this.#clock = parts.clock
     this.#log = parts.log
     this.#offsets = parts.offsets
     this.#readAtSlaves = (queue) => parts.replication?.readAtSlaves?.(queue)
     this.#wasLookedUp = (connectionId, queue, offset) =>
-      parts.lateReaders.wasTold(connectionId, queue, offset)
+      parts.lateReaders.wasLookedUp(connectionId, queue, offset)
   }
 
-  /** Whether pulls are still being checked. Only time ends this, because all consumers may be reading from a slave. */
-  get isExpecting(): boolean {
-    if (this.#untilMs === 0) return false
-    if (this.#clock.monoMs() <= this.#untilMs) return true
+  /** Whether pulls are still checked after a log loss. Only a timeout ends this, as consumers may read from a slave. */
+  get isChecking(): boolean {
+    if (this.#checkUntilMs === 0) return false
+    if (this.#clock.monoMs() <= this.#checkUntilMs) return true
     this.#stop()
     return false
   }
@@ -81,23 +81,24 @@ export class ReadersAhead {
   beginChecks(logEnd: number, cause: 'loss' | 'restore'): void {
     this.#cause = cause
     this.#logEnd = logEnd
-    this.#untilMs = this.#clock.monoMs() + CHECK_PERIOD_MS
+    this.#checkUntilMs = this.#clock.monoMs() + CHECK_PERIOD_MS
     for (const group of this.#offsets.all()) this.#offsetsAtTakeover.set(group, [...group.offsets])
   }
 
   /** Whether the running period of checks is for the loss at this log offset. */
   covers(logEnd: number): boolean {
-    return logEnd === this.#logEnd && this.isExpecting
+    return logEnd === this.#logEnd && this.isChecking
   }
 
   /** Records how far a connection has read. Called for each pull result, also an empty one. */
   served(group: GroupTopicState, queue: ConsumeQueue, { connectionId }: OffsetsOfPull, next: number): void {
-    if (next > this.#endOf(queue)) this.#recordReached(`${connectionId} ${keyOf(group.group, queue)}`, next)
+    if (next > this.#endAtTakeover(queue))
+      this.#recordReached(`${connectionId} ${keyOf(group.group, queue)}`, next)
   }
 
   /** Records the committed offset that a client has looked up, so that it may continue there. */
   recordLookup(group: string, queue: TopicQueue, offset: number): void {
-    if (this.isExpecting) this.#recordReached(keyOf(group, queue), offset)
+    if (this.isChecking) this.#recordReached(keyOf(group, queue), offset)
   }
 
   /** Whether a commit is valid, because the client can have read the messages before the offset from this log. */
@@ -114,7 +115,7 @@ export class ReadersAhead {
    */
   check(group: GroupTopicState, { queue, start }: QueueView, pull: OffsetsOfPull): boolean {
     const { queueId } = queue
-    const end = this.#endOf(queue)
+    const end = this.#endAtTakeover(queue)
     const pullOffset = pull.queueOffset
     if (pullOffset <= this.#reachedBy(pull.connectionId, group.group, queue)) return false
     if (
@@ -157,7 +158,7 @@ export class ReadersAhead {
     this.#slaveQueries.set(key, asked)
     void answer.then((ranges) => {
       asked.isAnswered = true
-      if (this.isExpecting)
+      if (this.isChecking)
         this.#recordReached(key, extendedByRanges(this.#reachedBy(connectionId, group, queue), ranges))
     })
     return true
@@ -165,15 +166,18 @@ export class ReadersAhead {
 
   #reachedBy(connectionId: number, group: string, queue: ConsumeQueue): number {
     const key = keyOf(group, queue)
-    const reached = Math.max(this.#reached.get(`${connectionId} ${key}`) ?? 0, this.#reached.get(key) ?? 0)
-    return Math.max(this.#endOf(queue), reached)
+    const reached = Math.max(
+      this.#reachedOffsets.get(`${connectionId} ${key}`) ?? 0,
+      this.#reachedOffsets.get(key) ?? 0,
+    )
+    return Math.max(this.#endAtTakeover(queue), reached)
   }
 
   #recordReached(key: string, offset: number): void {
-    this.#reached.set(key, Math.max(this.#reached.get(key) ?? 0, offset))
+    this.#reachedOffsets.set(key, Math.max(this.#reachedOffsets.get(key) ?? 0, offset))
   }
 
-  #endOf(queue: ConsumeQueue): number {
+  #endAtTakeover(queue: ConsumeQueue): number {
     const known = this.#queueEndsAtTakeover.get(queue)
     if (known !== undefined) return known
     const end = queueEndAt(queue, this.#logEnd)
@@ -182,8 +186,13 @@ export class ReadersAhead {
   }
 
   #stop(): void {
-    this.#untilMs = 0
-    const tables = [this.#offsetsAtTakeover, this.#queueEndsAtTakeover, this.#reached, this.#slaveQueries]
+    this.#checkUntilMs = 0
+    const tables = [
+      this.#offsetsAtTakeover,
+      this.#queueEndsAtTakeover,
+      this.#reachedOffsets,
+      this.#slaveQueries,
+    ]
     for (const table of tables) table.clear()
   }
 }

@@ -11,14 +11,14 @@ const COUNTS_MAX = 1000
  */
 export class ResetCounts {
   #counts = new Map<string, number>()
-  #min = 0
+  #countFloor = 0
 
   of(key: string): number {
     const at = key.indexOf('@')
     const keys = [key, key.slice(0, at + 1), key.slice(at)]
     return highestOf(
       keys.map((each) => this.#counts.get(each) ?? 0),
-      this.#min,
+      this.#countFloor,
     )
   }
 
@@ -27,28 +27,28 @@ export class ResetCounts {
    * @param key `topic@` or `@group`
    */
   addForAll(key: string): number {
-    return this.add(key, highestOf(this.#counts.values(), this.#min) + 1)
+    return this.add(key, highestOf(this.#counts.values(), this.#countFloor) + 1)
   }
 
   /**
-   * Counts a reset.
+   * Increments the reset count of a `topic@group`.
    * @param count the new number, if it comes from the journal
    */
   add(key: string, count = this.of(key) + 1): number {
     if (count > this.of(key)) this.#counts.set(key, count)
     if (this.#counts.size > COUNTS_MAX) {
-      this.#min = highestOf(this.#counts.values())
+      this.#countFloor = highestOf(this.#counts.values())
       this.#counts.clear()
     }
     return count
   }
 
   get fields(): Pick<OffsetExtensions, 'resetCounts' | 'resetCountMin'> {
-    return { resetCounts: new Map(this.#counts), resetCountMin: this.#min }
+    return { resetCounts: new Map(this.#counts), resetCountMin: this.#countFloor }
   }
 
   load({ resetCountMin, resetCounts }: OffsetExtensions): void {
     this.#counts = new Map(resetCounts)
-    this.#min = resetCountMin
+    this.#countFloor = resetCountMin
   }
 }

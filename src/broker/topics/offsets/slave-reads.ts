@@ -26,23 +26,23 @@ export interface GroupQueue extends TopicQueue {
 export class SlaveReads {
   readonly #clock: Clock
   readonly #ranges = new Map<string, ReadRange>()
-  #untilMs = 0
+  #recordUntilMs = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Called when this slave begins to copy a master. */
+  /** Starts to record the ranges that groups read here. Called when this slave begins to replicate a master. */
   begin(): void {
     this.#ranges.clear()
-    this.#untilMs = this.#clock.monoMs() + RECORDING_MS
+    this.#recordUntilMs = this.#clock.monoMs() + RECORDING_MS
   }
 
   /** Whether reads are currently being recorded. */
   get isRecording(): boolean {
-    if (this.#untilMs === 0) return false
-    if (this.#clock.monoMs() <= this.#untilMs) return true
-    this.#untilMs = 0
+    if (this.#recordUntilMs === 0) return false
+    if (this.#clock.monoMs() <= this.#recordUntilMs) return true
+    this.#recordUntilMs = 0
     this.#ranges.clear()
     return false
   }

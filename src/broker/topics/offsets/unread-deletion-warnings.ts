@@ -19,14 +19,14 @@ interface UnreadDeletionParts {
 /** Logs a warning for each group that had not consumed the messages of deleted log files. */
 export class UnreadDeletionWarnings {
   readonly #parts: UnreadDeletionParts
-  /** Sum of the queues' start offsets at the last warning. It grows only when the topic loses more messages. */
+  /** Per group and topic: the sum of the queues' start offsets at the last warning. If it grows, more was deleted. */
   readonly #warnedAt = new WeakMap<GroupTopicState, number>()
 
   constructor(parts: UnreadDeletionParts) {
     this.#parts = parts
   }
 
-  /** Called after log files were deleted. */
+  /** Warns about groups whose unread messages were deleted. Called after log files were deleted. */
   async check(): Promise<void> {
     const { clock, log, offsets, store } = this.#parts
     const setting = store.isTiered ? 'tieredStoreFileReservedTime' : 'fileReservedTime'

@@ -29,7 +29,7 @@ export class AbortedRanges {
     return (this.#end - this.#from) / NUMBERS_PER_RANGE
   }
 
-  /** Offset of the first marker; infinite without one. */
+  /** Queue offset of the first abort marker. Infinite if there is no aborted transaction. */
   get firstMarker(): number {
     return this.count > 0 ? this.#fieldAt(0, 2) : Number.POSITIVE_INFINITY
   }
@@ -39,7 +39,7 @@ export class AbortedRanges {
     return this.withValues([producerId, firstOffset, markerOffset, stableEnd])
   }
 
-  /** Returns the list with more ranges, given as flat numbers like those of `valuesFrom`. */
+  /** Returns the list with more aborted ranges, given as four numbers per range. */
   withValues(more: readonly number[]): AbortedRanges {
     const isShared = this.#end === this.#values.length
     const values = isShared ? this.#values : this.#values.slice(this.#from, this.#end)
@@ -50,7 +50,7 @@ export class AbortedRanges {
   /** Returns the list without the ranges whose markers are before an offset. */
   from(offset: number): AbortedRanges {
     if (offset <= this.firstMarker) return this
-    const from = this.#from + NUMBERS_PER_RANGE * this.#indexOf(offset)
+    const from = this.#from + NUMBERS_PER_RANGE * this.#firstIndexFrom(offset)
     if (from > this.#end / 2) return new AbortedRanges(this.#values.slice(from, this.#end))
     return new AbortedRanges(this.#values, from, this.#end)
   }
@@ -58,7 +58,7 @@ export class AbortedRanges {
   /** Yields the ranges with markers at or after an offset as flat numbers, at most `countMax` ranges at a time. */
   *valuesFrom(offset: number, countMax: number): Generator<number[]> {
     for (
-      let at = this.#from + NUMBERS_PER_RANGE * this.#indexOf(offset);
+      let at = this.#from + NUMBERS_PER_RANGE * this.#firstIndexFrom(offset);
       at < this.#end;
       at += NUMBERS_PER_RANGE * countMax
     )
@@ -68,7 +68,7 @@ export class AbortedRanges {
   /** Returns the ranges that overlap `[from, end)`. */
   within(from: number, end: number): AbortedRange[] {
     const found: AbortedRange[] = []
-    for (let index = this.#indexOf(from); index < this.count; index++) {
+    for (let index = this.#firstIndexFrom(from); index < this.count; index++) {
       const firstOffset = this.#fieldAt(index, 1)
       if (firstOffset < end)
         found.push({
@@ -83,14 +83,14 @@ export class AbortedRanges {
 
   /** Whether the transactional record of this producer at an offset is aborted. */
   has(producerId: number, offset: number): boolean {
-    for (let index = this.#indexOf(offset); index < this.count; index++) {
+    for (let index = this.#firstIndexFrom(offset); index < this.count; index++) {
       if (this.#fieldAt(index, 0) === producerId) return this.#fieldAt(index, 1) <= offset
       if (this.#fieldAt(index, 3) > offset) break
     }
     return false
   }
 
-  #indexOf(offset: number): number {
+  #firstIndexFrom(offset: number): number {
     return firstIndex(0, this.count, (index) => this.#fieldAt(index, 2) >= offset)
   }
 

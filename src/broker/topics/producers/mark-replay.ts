@@ -12,7 +12,7 @@ export interface ReplayedPart {
   readonly runs: readonly MarkedRecords[]
   /** Queue offset at which the next step continues. */
   readonly next: number
-  /** Whether the reader must `load` before it can continue. */
+  /** Whether the next records must be loaded into memory before the replay can continue. */
   readonly isLoading: boolean
 }
 
@@ -46,7 +46,7 @@ export class MarkReplay implements MessageFilter {
     if (!this.#marks.read(source, at) || record.queueOffset < this.#next) return false
     this.#next = record.queueOffset + record.count
     const last = this.#markedRecords.at(-1)
-    if (last && this.#continues(last)) {
+    if (last && this.#continuesRun(last)) {
       last.count += record.count
       last.restCount -= record.count
     } else {
@@ -59,7 +59,7 @@ export class MarkReplay implements MessageFilter {
     return false
   }
 
-  #continues(run: MarkedRecords): boolean {
+  #continuesRun(run: MarkedRecords): boolean {
     const { mark, record } = this.#marks
     return (
       run.restCount === mark.restCount + 1 &&

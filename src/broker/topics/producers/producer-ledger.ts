@@ -27,7 +27,7 @@ export class ProducerLedger implements LedgerContent {
   shownEnd: number
   /** First offset of the oldest open transaction; infinite without one. */
   firstOpen: number = Number.POSITIVE_INFINITY
-  /** Grows with each change. */
+  /** Number of changes to the ledger. It shows whether the last snapshot is outdated. */
   changeCount = 0
   /** First offsets of the open transactions by producer id, the oldest first. */
   readonly #openTransactions: Map<number, number>

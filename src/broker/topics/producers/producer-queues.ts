@@ -24,13 +24,13 @@ const PRODUCER_BYTES = 384
 
 const MAINTENANCE_INTERVAL_MS = 1000
 
-/** Every so many maintenance rounds, all changes are saved, however small. */
+/** In every nth maintenance round, all changed producer state is saved, however small the change. */
 const ROUNDS_PER_FULL_SAVE = 60
 
-/** How many steps of a time slice one read of a replay counts for. */
+/** The cost of one replay read, in time-slice steps. */
 const REPLAY_READ_STEPS = 64
 
-/** Producers are not expected to resend older batches. Kafka's `delivery.timeout.ms` defaults to 2 minutes. */
+/** Age after which producers are not expected to resend a batch. Kafka's `delivery.timeout.ms` default is 2 min. */
 const RESEND_AGE_MS_MAX = 900_000
 
 export interface ProducerQueuesParts {
@@ -55,7 +55,7 @@ export class ProducerQueues {
   #replay: MarkReplay | undefined
   /** Offset of the first producer mark that store recovery has found in each queue; undefined after `open`. */
   #recoveredMarks: Map<ConsumeQueue, number> | undefined = new Map()
-  /** Whether the state of every queue in the table has been restored. */
+  /** Whether the producer state of every queue in the producer table has been restored. */
   #isRestored = false
   #restoring: Promise<void> | undefined
   #timer: Timer | undefined
@@ -72,7 +72,7 @@ export class ProducerQueues {
     })
   }
 
-  /** Whether `all` includes every queue with producer marks. */
+  /** Whether the producer state of every queue with producer marks has been restored. */
   get isRestored(): boolean {
     return this.#isRestored
   }
@@ -88,7 +88,7 @@ export class ProducerQueues {
 
   /** Called when the store and the tables are open. The replay runs in later turns. */
   open(): void {
-    // Recovery reads only the log, and the table can be older than the segments, so add their undecided runs.
+    // Also replay runs sorted during an open transaction: recovery reads only the log, and the table can be older.
     for (const [queue, from] of this.#undecidedQueues()) this.marked(queue, from)
     const recovered = this.#recoveredMarks ?? []
     this.#recoveredMarks = undefined
@@ -110,7 +110,7 @@ export class ProducerQueues {
     return this.#restore(queue, queue.maxOffset)
   }
 
-  /** Like `find`, but creates the state, for a queue that is about to get a producer mark. */
+  /** Returns a queue's producer state, and creates it if needed. For a queue that is about to get a producer mark. */
   require(queue: ConsumeQueue): QueueProducers {
     return this.#states.get(queue) ?? this.#restore(queue, queue.maxOffset)
   }
@@ -126,7 +126,7 @@ export class ProducerQueues {
   replayUndecided(): void {
     for (const [queue, from] of this.#undecidedQueues()) {
       const state = this.#states.get(queue)
-      if (state) this.#drop(state)
+      if (state) this.#dropState(state)
       this.table.begin(
         queue,
         Math.min(from, this.table.get(queue)?.from ?? from),
@@ -146,7 +146,7 @@ export class ProducerQueues {
     })
   }
 
-  /** Saves the producer state of the records before a log offset. False: call again after a checkpoint. */
+  /** Saves the producer state of the records before a log offset. False if a store checkpoint is needed first. */
   async saveBefore(logEnd: number): Promise<boolean> {
     const { clock, scope } = this.#parts
     const slices = new WorkSlices(clock)
@@ -272,7 +272,7 @@ export class ProducerQueues {
     await this.#parts.scope.sleep(MAINTENANCE_INTERVAL_MS)
   }
 
-  /** Treats remote runs before a store time as deleted, as sends wait for the replay. @returns whether it did */
+  /** Skips the replay of bucket runs older than `beforeMs`, because sends wait for it. @returns whether it did */
   #skipRemote(state: QueueProducers, beforeMs: number): boolean {
     const { next, queue } = state
     while (state.next < queue.logStart) {
@@ -292,8 +292,8 @@ export class ProducerQueues {
     const { next, queue } = state
     const part = this.#replay.read(reader, queue, next)
     state.applyReplayed(part)
-    // A run with a `note` that is not undecided was compacted. It may lack a producer's last sequence, and that
-    // producer's next batch would be refused, so forget the producers.
+    // Forget the producers if a run was compacted (it has a `note` but is not undecided): it may lack a producer's last
+    // sequence, and that producer's next batch would be refused.
     if (
       next < queue.logStart &&
       segments.runsOf(queue).some((run) => run.note !== '' && !isUndecided(run) && run.end > next)
@@ -343,7 +343,7 @@ export class ProducerQueues {
     const { arrivals, store } = this.#parts
     const { ledger, queue } = state
     if (queue.isDeleted) {
-      this.#drop(state)
+      this.#dropState(state)
       const successor = store.queues.existing(queue.topic, queue.queueId)
       if (!successor || !this.#states.has(successor)) this.table.delete(queue)
       return
@@ -355,12 +355,12 @@ export class ProducerQueues {
     if (state.isKnown) ledger.forgetIdle(store.time.timeBefore(PRODUCER_KEPT_MS))
     if (isThorough) state.forgetNewProducers()
     if (state.isEmpty) {
-      this.#drop(state)
+      this.#dropState(state)
       this.table.delete(queue)
     } else this.#snapshots.advance(state, isThorough)
   }
 
-  #drop(state: QueueProducers): void {
+  #dropState(state: QueueProducers): void {
     state.close()
     this.#states.delete(state.queue)
     this.#snapshots.forget(state)

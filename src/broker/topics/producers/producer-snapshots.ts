@@ -4,7 +4,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { ProducerSnapshot, ProducerTable } from './producer-table.ts'
 import { QueueProducers } from './queue-producers.ts'
 
-/** A snapshot is due after this many records per producer of the queue. So its cost per record is small. */
+/** A snapshot is due after this many records per producer of the queue, which keeps its cost per record small. */
 const RECORDS_PER_PRODUCER = 64
 
 /**
@@ -53,7 +53,7 @@ export class ProducerSnapshots {
     else this.#pendingSnapshots.delete(state)
   }
 
-  /** Advances a queue's snapshot early. @returns whether the saved one covers its records before a log offset */
+  /** Saves a queue's snapshot ahead of schedule. @returns whether it covers the queue's records before `logEnd` */
   saveUpTo(state: QueueProducers, logEnd: number): boolean {
     const isCovered = (): boolean => {
       const saved = this.#table.get(state.queue)
@@ -63,7 +63,7 @@ export class ProducerSnapshots {
     return isCovered()
   }
 
-  /** Saves all changes now, before a stop. The tables are written after the log is synced. */
+  /** Saves all changed producer state before a stop. It needs no checkpoint: tables are written after the log sync. */
   *savingAll(states: Iterable<QueueProducers>): Steps {
     for (const state of states) {
       const snapshot = state.queue.isDeleted

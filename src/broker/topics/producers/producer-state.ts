@@ -11,7 +11,7 @@ export interface MarkedRecords {
   readonly kind: MarkKind
   readonly producerId: number
   readonly epoch: number
-  /** Sequence and queue offset of the first record. */
+  /** Sequence number and queue offset of the first record. */
   readonly sequence: number
   readonly offset: number
   readonly count: number
@@ -45,7 +45,7 @@ export interface ProducerState {
   readonly nextSequence: number
   /** Store time of the producer's last record or marker. */
   readonly lastMs: number
-  /** The last batches of this epoch, the oldest first. */
+  /** The producer's last batches in its current epoch, the oldest first. */
   readonly batches: readonly StoredBatch[]
   readonly open: OpenTransactionRange | undefined
 }
@@ -54,7 +54,7 @@ export interface ProducerState {
 export type BatchVerdict =
   /** The batch is new and must be stored. */
   | { readonly kind: 'new' }
-  /** The queue has the batch's first records, from `firstOffset` on. Store only the others. */
+  /** The queue already has the batch's first `storedCount` records, from `firstOffset` on. Store only the rest. */
   | { readonly kind: 'rest'; readonly storedCount: number; readonly firstOffset: number }
   /** The queue already has the batch. Respond when `endOffset` is confirmed. */
   | { readonly kind: 'duplicate'; readonly firstOffset: number; readonly endOffset: number }

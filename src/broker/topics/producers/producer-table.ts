@@ -17,7 +17,7 @@ export interface ProducerSnapshot extends TopicQueue, LedgerContent {
   readonly from: number
   /** The snapshot includes the producer marks before this offset. */
   readonly next: number
-  /** Log offset and store time of the record before `next`, to detect a changed log; -1 if unknown. */
+  /** Log offset and store time of the snapshot's last record, to detect a changed log; -1 if unknown. */
   readonly recordAt: number
   readonly recordMs: number
   /** End of the log when the snapshot was taken. */
@@ -170,11 +170,11 @@ class RowReader {
   #producers = new Map<number, ProducerState>()
   #aborted = emptyLedger().aborted
 
-  /** @throws MqError badBody */
+  /** Parses the head of a row. @throws MqError badBody */
   constructor(head: string) {
     const topic = head.slice(0, Math.max(head.indexOf(' '), 0))
     const numbers = new NumberReader(head.slice(topic.length + 1))
-    const take = (): number => numbers.take()
+    const take = (): number => numbers.readNumber()
     const place = { topic, queueId: take(), revision: take(), from: take(), next: take() }
     const record = { recordAt: take(), recordMs: take(), logEnd: take() }
     this.#head = { ...place, ...record, transactionalEnd: take(), shownEnd: take() }
@@ -183,13 +183,13 @@ class RowReader {
     this.revision = place.revision
   }
 
-  /** Continues an earlier row. Its map needs no copy, because the journal is replayed only at startup. */
+  /** Starts from an earlier row's state. Its producer map is shared, as the journal is replayed only at startup. */
   continueAfter({ aborted, producers }: Row): void {
     this.#producers = producers instanceof Map ? producers : new Map(producers)
     this.#aborted = aborted
   }
 
-  /** @throws MqError badBody */
+  /** Parses one more part of the row. @throws MqError badBody */
   add(part: string): void {
     const text = part.slice(2)
     if (part[0] === 'a') this.#aborted = this.#aborted.withValues(new NumberReader(text).all)
@@ -210,7 +210,7 @@ class RowReader {
 
 function readProducer(text: string): ProducerState {
   const numbers = new NumberReader(text)
-  const take = (): number => numbers.take()
+  const take = (): number => numbers.readNumber()
   const [producerId, epoch, nextSequence, lastMs] = [take(), take(), take(), take()]
   const open = { firstOffset: take(), endOffset: take(), beganMs: take() }
   const batches: StoredBatch[] = []
@@ -229,7 +229,7 @@ class NumberReader {
   readonly all: readonly number[]
   #position = 0
 
-  /** @throws MqError badBody */
+  /** Returns the next number. @throws MqError badBody if there is none */
   constructor(text: string) {
     this.all = text.split(' ').map(Number)
     if (!this.all.every(Number.isFinite)) throw damagedEntryError()
@@ -240,7 +240,7 @@ class NumberReader {
   }
 
   /** @throws MqError badBody */
-  take(): number {
+  readNumber(): number {
     const value = this.all[this.#position++]
     if (value === undefined) throw damagedEntryError()
     return value

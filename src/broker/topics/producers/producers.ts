@@ -100,7 +100,7 @@ export class Producers implements BrokerFeature {
     return this.table.size === 0
   }
 
-  /** Checks a batch's sequence and epoch. Append its records and call `note` before anything else runs. */
+  /** Checks a batch's sequence and epoch. The caller must then append and register its records without yielding. */
   check(queue: ConsumeQueue, batch: ProducerBatch): BatchVerdict {
     return this.#queues.require(queue).check(batch)
   }
@@ -110,7 +110,7 @@ export class Producers implements BrokerFeature {
    * write fails, they are forgotten again.
    * @param storedCount records of the batch that were left out, after the verdict `rest`
    */
-  note(queue: ConsumeQueue, batch: ProducerBatch, offset: number, storedCount = 0): void {
+  recordAppend(queue: ConsumeQueue, batch: ProducerBatch, offset: number, storedCount = 0): void {
     const count = queue.nextOffset - offset
     if (count <= 0) return
     this.#queues.require(queue).appended({
@@ -171,7 +171,7 @@ export class Producers implements BrokerFeature {
   stableEnd(queue: ConsumeQueue): number {
     const { damage, segments } = this.#store
     const end = this.#queues.find(queue)?.stableEnd ?? queue.maxOffset
-    // A replica that is still copying segments may lack the markers of its undecided runs.
+    // Stop at runs sorted during an open transaction: a replica still copying segments may lack their markers.
     return damage.sorted.isIncomplete ? Math.min(end, segments.undecidedOf(queue)[0]?.from ?? end) : end
   }
 
@@ -217,7 +217,7 @@ export class Producers implements BrokerFeature {
     return Math.max(offset, Math.min(state.ledger.transactionalEnd, state.stableEnd))
   }
 
-  /** Classifies a valid record by its own transaction only. A `message` may still wait behind another open one. */
+  /** Classifies a valid record by its own transaction's outcome. An earlier open transaction may still hide it. */
   kindOf(bytes: Buffer): RecordKind {
     const visibility = this.visibilityOf(bytes, 0)
     if (visibility === 'shown') return 'message'
@@ -263,12 +263,12 @@ export class Producers implements BrokerFeature {
     return from
   }
 
-  /** Called after runs were copied from another replica. Undecided runs can have producer marks not yet read here. */
+  /** Rereads the producer marks of runs sorted during an open transaction, after runs were copied from a replica. */
   replayUndecided(): void {
     this.#queues.replayUndecided()
   }
 
-  /** Saves the producer state of the records before a log offset. False: call again after a checkpoint. */
+  /** Saves the producer state of the records before a log offset. False if a store checkpoint is needed first. */
   saveBefore(logEnd: number): Promise<boolean> {
     return this.#queues.saveBefore(logEnd)
   }

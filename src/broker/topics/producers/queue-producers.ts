@@ -37,7 +37,7 @@ export class QueueProducers {
   /** Producer marks before this offset must be replayed from the queue. */
   #replayEnd: number
   #unconfirmed: UnconfirmedRecords[] = []
-  /** Producer states that include unconfirmed records. The last key is kept, because an emptied map reallocates. */
+  /** Producer states that include unconfirmed records. The last key is never deleted, as an emptied Map reallocates. */
   readonly #unconfirmedStates = new Map<number, ProducerState | undefined>()
   /** Unknown producers that have sent sequence 0. If that batch fails, their next one must not overtake it. */
   readonly #newProducers = new Set<number>()
@@ -54,7 +54,7 @@ export class QueueProducers {
     this.#updateWaiterCount()
   }
 
-  /** The queue's producer state at offset `next`. */
+  /** The queue's producer state, up to the last applied producer mark. */
   get ledger(): ProducerLedger {
     this.#applyConfirmed()
     return this.#ledger
@@ -123,7 +123,7 @@ export class QueueProducers {
   }
 
   applyReplayed({ next, runs }: ReplayedPart): void {
-    // Records were deleted before their replay. They may have had markers, and newer sequences of any producer.
+    // Records were deleted before their replay, and may have held transaction markers and newer producer sequences.
     if (this.#next < this.queue.localStart) {
       this.#ledger.forgetBefore(this.queue.localStart)
       this.#ledger.forgetIdle(Number.POSITIVE_INFINITY)
@@ -138,7 +138,7 @@ export class QueueProducers {
     this.#updateWaiterCount()
   }
 
-  /** Called after the log has dropped the records that it could not write. These are whole batches. */
+  /** Forgets the unconfirmed batches that the log has dropped because it could not write them. */
   rolledBack(): void {
     const { nextOffset } = this.queue
     if (this.#unconfirmed.length + this.#waiters.length === 0) return

@@ -13,7 +13,7 @@ interface CaughtUpState {
   readonly logEnd: number
   /** Identifies the machine's boot in which the file was written (`bootMarkOf`). */
   readonly boot: string
-  /** Replica ids of the other slaves that had no more messages when this one was promoted. */
+  /** Replica ids of the other slaves whose logs were no longer than this one's when this slave was promoted. */
   readonly compared: readonly string[]
 }
 
@@ -41,7 +41,7 @@ export class CatchUpTracker {
   readonly #host: Host
   readonly #store: MessageStore
   #state: CaughtUpState | undefined
-  #retryMs = 0
+  #nextWriteAttemptMs = 0
 
   constructor(host: Host, store: MessageStore) {
     this.#host = host
@@ -52,7 +52,7 @@ export class CatchUpTracker {
     return this.#state !== undefined
   }
 
-  /** Loads the saved state when the broker starts as a slave. */
+  /** Loads the saved caught-up state when the broker starts as a slave. */
   follow(): void {
     this.#state = this.#read()
     if (!this.#state || this.#state.compared.length > 0) this.forget()
@@ -61,7 +61,7 @@ export class CatchUpTracker {
   /** Called when the master sends a table change or a heartbeat, which arrives after all earlier messages. */
   markCaughtUp(): void {
     if (this.#state?.compared.length === 0 && !isBootMarkOutdated(this.#host, this.#state.boot)) return
-    if (this.#host.clock.monoMs() >= this.#retryMs) this.#write([])
+    if (this.#host.clock.monoMs() >= this.#nextWriteAttemptMs) this.#write([])
   }
 
   /** Called by a promotion. Saves the ids of the other caught-up slaves that have no more messages than this one. */
@@ -79,7 +79,7 @@ export class CatchUpTracker {
     return note?.compared
   }
 
-  /** Undoes `readAndClear`, given its result. */
+  /** Saves the caught-up state again that `readAndClear` has deleted, given that call's result. */
   undoClear(compared: readonly string[] | undefined): void {
     if (compared) this.#write(compared)
   }
@@ -105,12 +105,12 @@ export class CatchUpTracker {
       CAUGHT_UP_FILE.in(disk, settings.rootDir).replaceSync(note)
       this.#state = note
     } catch (error) {
-      this.#retryMs = clock.monoMs() + RETRY_MS
+      this.#nextWriteAttemptMs = clock.monoMs() + RETRY_MS
       this.#warn(error)
     }
   }
 
-  /** Deletes the saved state durably. */
+  /** Durably deletes the file that says that this slave has caught up. */
   forget(): void {
     const { disk } = this.#host
     const { rootDir } = this.#store.settings

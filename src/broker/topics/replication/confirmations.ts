@@ -45,14 +45,14 @@ interface ConfirmationsParts {
 
 /** Lets a sender wait for more copies, a sync, or longer than the store does. All counts include this broker. */
 export class Confirmations implements BrokerFeature {
-  /** Called when `caughtUpIds` may have grown. */
+  /** Called when another slave may have caught up with the log. */
   onSlaveCaughtUp: (() => void) | undefined
   readonly #parts: ConfirmationsParts
-  /** Pending requirements with their initial policy: after a role change, their offsets can hold other records. */
-  readonly #waiting = new Map<DurabilityRequirement, ReplicationPolicy | undefined>()
+  /** Pending requirements with the replication policy at their start. After a role change, offsets can be reused. */
+  readonly #pendingRequirements = new Map<DurabilityRequirement, ReplicationPolicy | undefined>()
   #timer: Timer | undefined
   #isSyncing = false
-  #inSync = { count: 1, untilMs: Number.NEGATIVE_INFINITY }
+  #inSyncCache = { count: 1, untilMs: Number.NEGATIVE_INFINITY }
 
   constructor(parts: ConfirmationsParts) {
     this.#parts = parts
@@ -68,12 +68,12 @@ export class Confirmations implements BrokerFeature {
     return this.#parts.replication?.replicaId
   }
 
-  /** Replica ids of the connected slaves that have had nearly the whole log. */
+  /** Replica ids of the connected slaves that have nearly caught up with the log at some time. */
   get caughtUpIds(): readonly string[] {
     return this.#parts.store.copyRule?.caughtUpIds?.() ?? []
   }
 
-  /** Why the store refuses messages while earlier ones lack their copies. */
+  /** The reason why the store refuses new messages while earlier ones are not replicated. Undefined if it does not. */
   get refusal(): string | undefined {
     return this.#parts.store.copyRule?.uncopiedRefusal
   }
@@ -97,7 +97,7 @@ export class Confirmations implements BrokerFeature {
     return 1 + this.#replicaEnds.length
   }
 
-  /** Describes a lack of connected slaves that every message waits for. Undefined if enough are connected. */
+  /** Says why sends cannot be confirmed if too few slaves are connected. Undefined if enough are. */
   get shortage(): string | undefined {
     if (!this.#lacksConnections(this.usualCopies)) return undefined
     return `a slave is missing: ${this.connectedCount} of ${this.usualCopies} required replicas are connected (inSyncReplicas)`
@@ -118,15 +118,15 @@ export class Confirmations implements BrokerFeature {
 
   /** Waits until a requirement is met or fails. Its `ended` can be called before this method returns. */
   wait(requirement: DurabilityRequirement): void {
-    this.#waiting.set(requirement, this.#parts.store.copyRule)
+    this.#pendingRequirements.set(requirement, this.#parts.store.copyRule)
     this.#checkRequirement(requirement, requirement.copies > this.usualCopies ? this.#replicaEnds : [])
   }
 
-  /** Called when a replica may have reported a copy, or a wait is no longer wanted. */
+  /** Rechecks the pending requirements. Called when a replica may have reported progress, or a wait is cancelled. */
   check(): void {
-    if (this.#waiting.size === 0) return
+    if (this.#pendingRequirements.size === 0) return
     const ends = this.#replicaEnds
-    for (const requirement of this.#waiting.keys()) this.#checkRequirement(requirement, ends)
+    for (const requirement of this.#pendingRequirements.keys()) this.#checkRequirement(requirement, ends)
   }
 
   drain(): void {
@@ -139,14 +139,14 @@ export class Confirmations implements BrokerFeature {
 
   get #inSyncCount(): number {
     const nowMs = this.#parts.clock.monoMs()
-    if (nowMs >= this.#inSync.untilMs) {
+    if (nowMs >= this.#inSyncCache.untilMs) {
       const others = this.#parts.replication?.status().slaves ?? []
-      this.#inSync = {
+      this.#inSyncCache = {
         count: 1 + others.filter(({ isInSync }) => isInSync).length,
         untilMs: nowMs + STATUS_CACHE_MS,
       }
     }
-    return this.#inSync.count
+    return this.#inSyncCache.count
   }
 
   #lacksConnections(copies: number): boolean {
@@ -156,7 +156,7 @@ export class Confirmations implements BrokerFeature {
 
   #checkRequirement(requirement: DurabilityRequirement, ends: readonly number[]): void {
     const { clock, scope, store } = this.#parts
-    const isSameRole = this.#waiting.get(requirement) === store.copyRule
+    const isSameRole = this.#pendingRequirements.get(requirement) === store.copyRule
     const outcome = isSameRole ? this.#outcomeOf(requirement, ends) : 'replicaTimeout'
     const isOpen =
       outcome === 'flushTimeout' ||
@@ -177,7 +177,7 @@ export class Confirmations implements BrokerFeature {
       })
       return
     }
-    this.#waiting.delete(requirement)
+    this.#pendingRequirements.delete(requirement)
     requirement.ended(outcome)
   }
 

@@ -71,7 +71,7 @@ export class LogTakeover implements BrokerFeature {
     return this.#committedEpoch ?? this.epochs.last
   }
 
-  /** Whether this leader has begun that epoch itself. The log then still has all that a reader of the epoch has seen. */
+  /** Whether this leader began the epoch itself, so that the log still has all that was read in that epoch. */
   isOwnEpoch(number: number): boolean {
     return number > this.#earlierEpoch && this.epochs.list.some((each) => each.number === number)
   }
@@ -109,7 +109,7 @@ export class LogTakeover implements BrokerFeature {
   /** Called before this store founds a Raft group. Another member can be the first to lead it. */
   founding(): void {
     const [isRestored, isMarked] = [this.#takeRestored(), this.#deleteMarkerFile(LOSS_MARK_FILE)]
-    // Use `restore` for a loss too, because the group's first leader looks only for that cause.
+    // Record a loss as `restore` too, because the Raft group's first leader checks only for that cause.
     if (isRestored || isMarked) this.epochs.begin(this.#parts.store.confirmedEnd, 'restore')
   }
 
@@ -175,7 +175,7 @@ export class LogTakeover implements BrokerFeature {
     return boot === undefined || this.#wasSlave || isCurrentBoot(this.#parts.host, boot) ? undefined : boot
   }
 
-  /** Begins an epoch without a known loss. Each start needs one, as a disk reverted to a snapshot is undetectable. */
+  /** Begins an epoch without a known loss. Each start does, as a disk reverted to a snapshot cannot be detected. */
   #continueEpochs(logEnd: number, numberMin = 0): void {
     const { last, list } = this.epochs
     if (list.length === 0 && !this.#usesEpochs) return
@@ -190,7 +190,7 @@ export class LogTakeover implements BrokerFeature {
     })
   }
 
-  /** Whether the log is as a restore has left it. Deletes the restore's marker file. */
+  /** Whether the log is unchanged since a restore from a backup. Deletes the restore's marker file. */
   #takeRestored(): boolean {
     const last = this.epochs.list.at(-1)
     return (

@@ -11,7 +11,7 @@ export const LOSS_MARK_FILE = new StoreFile('ternmq/lost-messages', {
 })
 
 /**
- * Leaves a marker file, so that the next broker start acts as if it had found the damage and informs clients.
+ * Leaves a marker file that says messages were lost, so that the next broker start informs the clients.
  * @throws the disk's error
  */
 export function markLoss(disk: Disk, rootDir: string): void {

@@ -10,9 +10,9 @@ export interface Replication {
   readonly replicaCount?: number
   /** Identifies the store of a master or slave. A replacement has another id. */
   readonly replicaId?: string | undefined
-  /** Whether this master refuses messages until its slaves have repaired its log. They must still find the master. */
+  /** Whether this master refuses messages until its slaves have repaired its log. It stays visible to those slaves. */
   readonly isHeld?: boolean
-  /** Whether its master refuses this slave, so that clients should read from another one. */
+  /** Whether this slave is refused by its master, so that clients should read from another slave. */
   readonly isRefused?: boolean
   /** Whether another slave has more messages, while there is no master. */
   readonly isBehind?: boolean
@@ -32,7 +32,7 @@ export interface Replication {
    * stops being the leader before.
    */
   committed?(): Promise<void>
-  /** Called when a Raft leader could not carry out what it has announced to the group. The broker then restarts. */
+  /** Called when a Raft leader fails to apply a change that it has already replicated. The broker then restarts. */
   failed?(error: unknown): void
   /** Offset before which the current or last master's log has expired; 0 if unknown. Only for slaves. */
   masterLogStart?(): Promise<number>

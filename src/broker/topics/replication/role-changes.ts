@@ -6,7 +6,7 @@ export interface ChangeProgress {
   readonly notes: readonly string[]
 }
 
-/** Changes this broker's role in its broker group. The `server` layer implements them. */
+/** The commands that change this broker's role in its broker group. The `server` layer implements them. */
 export interface RoleChanges {
   /**
    * Makes this slave the master.

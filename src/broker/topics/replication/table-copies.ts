@@ -18,7 +18,7 @@ import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import { commitOf, type SlaveCommits } from '../offsets/slave-commits.ts'
 import { TIMER_CHECK_FILE } from './timer-rocketmq.ts'
 
-/** Name of a pseudo table that gives slaves the deleted topics and the names of the tables that follow. */
+/** Name of a pseudo table that sends slaves the deleted topics, and the names of the tables that are sent next. */
 const DELETED_TOPICS = 'deletedTopics'
 
 /**
@@ -51,7 +51,7 @@ interface TableCopiesParts {
 export class TableCopies {
   readonly #parts: TableCopiesParts
   /** The journal lines of this turn, which are not sent yet. */
-  #lines: string[] = []
+  #unsentLines: string[] = []
   /** Whether this slave has received its first topic table, but not yet the offset table that follows it. */
   #awaitsOffsets = false
   #onLines: ((lines: string, isBorder: boolean) => void) | undefined
@@ -70,7 +70,7 @@ export class TableCopies {
     return this.#parts.metadata.changeCount
   }
 
-  /** All tables, by name. */
+  /** Returns the contents of all metadata tables by name, to send to a slave. */
   contents(): (readonly [string, Buffer | FastJsonObject])[] {
     // Send pending changes first. Otherwise they would follow tables that already include them.
     this.#flush()
@@ -80,7 +80,7 @@ export class TableCopies {
     )
     const timers = readFile(this.#parts.disk, this.#timerProgressPath)
     const tables = metadata.contents()
-    // A Raft member replays old snapshots, which lack later deletions, so its list never counts as complete.
+    // Never mark a Raft member's list of deleted topics as complete: it replays old snapshots, which lack later ones.
     const complete = settings.isRaftMember ? undefined : { logStart: store.expiredEnd }
     return [
       [DELETED_TOPICS, { deleted, ...complete, tables: tables.map(([name]) => name) }],
@@ -100,11 +100,13 @@ export class TableCopies {
     const { addWork, metadata, store, topics } = this.#parts
     this.#onLines = onLines
     metadata.onLine = (line) => {
-      if (this.#lines.length === 0) addWork(this.#flush)
+      if (this.#unsentLines.length === 0) addWork(this.#flush)
       const isDeletion = line.startsWith(TOPIC_DELETED_PREFIX)
       if (isDeletion)
-        this.#lines.push(`${DELETION_PREFIX}${line.slice(TOPIC_DELETED_PREFIX.length)} ${store.log.end}`)
-      this.#lines.push(line)
+        this.#unsentLines.push(
+          `${DELETION_PREFIX}${line.slice(TOPIC_DELETED_PREFIX.length)} ${store.log.end}`,
+        )
+      this.#unsentLines.push(line)
     }
     // Send a deletion at once: slaves must have it before messages of a new topic with the same name.
     topics.onDeleted = () => this.#passOn(true)
@@ -119,20 +121,20 @@ export class TableCopies {
       metadata.onLine = undefined
       metadata.onContent = undefined
       this.#onLines = undefined
-      this.#lines = []
+      this.#unsentLines = []
     }
   }
 
   readonly #flush = (): void => this.#passOn(false)
 
   #passOn(isBorder: boolean): void {
-    if (this.#lines.length === 0) return
-    const lines = this.#lines
-    this.#lines = []
+    if (this.#unsentLines.length === 0) return
+    const lines = this.#unsentLines
+    this.#unsentLines = []
     this.#onLines?.([...lines, ...this.#parts.metadata.versionsAfter(lines)].join('\n'), isBorder)
   }
 
-  /** The lifecycle hooks. They are a separate object, because this class has another method named `follow`. */
+  /** The lifecycle hooks. They are a separate object, as the hook `follow` would clash with the method `follow`. */
   readonly feature: BrokerFeature = {
     follow: (kind) => {
       if (kind === 'slave') this.#recordSlaveCommits()
@@ -151,7 +153,7 @@ export class TableCopies {
   }
 
   /**
-   * Prepares to replace a table with that of the master: see `LargeTable`.
+   * Parses a table from the master in steps, and returns a function that replaces the local one.
    * @param logEnd end of the log of a master that does not report deleted topics
    * @throws MqError badBody
    */
@@ -206,7 +208,7 @@ export class TableCopies {
     return this.#parts.metadata.asOneChange(steps)
   }
 
-  /** @throws MqError storeTooNew if this version does not have a table */
+  /** Checks that a replicated change is for a known table. @throws MqError storeTooNew if it is not */
   check(change: { readonly table: string } | { readonly lines: string }): void {
     const { metadata } = this.#parts
     if ('lines' in change) {
@@ -216,7 +218,7 @@ export class TableCopies {
       metadata.tableNamed(change.table)
   }
 
-  /** Applies changes of the master. */
+  /** Applies journal lines from the master to the local tables. */
   apply(text: string): void {
     const lines = text.split('\n')
     let hasDeleted = false
@@ -261,7 +263,7 @@ export class TableCopies {
       }
     for (const { group, offset, queueId, topic } of current) {
       if (offset > queries.consumableEnd({ topic, queueId })) continue
-      // The slave has already applied the pending reset to the group's consumer.
+      // Drop the pending offset reset, because the slave has already applied it to the group's consumer.
       offsets.takeReset(group, topic, queueId)
       const known = offsets.of(group, topic)
       if (offset > (known.get(queueId) ?? -1)) known.commit(queueId, offset)

@@ -11,7 +11,7 @@ import type { RetryOwners } from './retry-owners.ts'
 import { scanCheckedRecord } from './retry-record.ts'
 
 /** Cost, in filter budget steps, of finding and checking a record's origin topics. */
-const ORIGIN_STEPS = 160
+const ORIGIN_CHECK_STEPS = 160
 
 const scan = new RecordScan()
 
@@ -21,7 +21,7 @@ const ALL_RIGHTS: CopyRights = { hasDeny: false, isDenied: () => false, hasGroup
 interface CopyRead {
   readonly topic: string
   readonly use: ReadUse
-  /** The group whose position the read moves. Default: none. */
+  /** The consumer group whose offset the read advances. Default: none. */
   readonly group?: string | undefined
   /** The reader's own filter, which runs next and never sees a hidden record. */
   readonly next?: MessageFilter | undefined
@@ -64,7 +64,7 @@ export function hiddenCopyError(topic: string): MqError {
  * A group stops before a hidden retry of its own, so as not to lose it; other readers skip hidden records.
  */
 export class CopyFilter implements MessageFilter {
-  /** The retry before which the read has stopped. */
+  /** The position of the hidden retry before which the read has stopped. */
   stop: { readonly queueOffset: number; readonly physicalOffset: number } | undefined
   readonly #owners: RetryOwners
   readonly #rights: CopyRights
@@ -79,9 +79,9 @@ export class CopyFilter implements MessageFilter {
     this.#nextFilter = next
   }
 
-  /** The cost per record. It must equal that of the reader's own filter, whose budget the reader waits for. */
+  /** Filter budget steps per record. Must equal those of the reader's own filter, whose budget the reader awaits. */
   get steps(): number {
-    return this.#nextFilter?.steps ?? ORIGIN_STEPS
+    return this.#nextFilter?.steps ?? ORIGIN_CHECK_STEPS
   }
 
   mayMatch(tagsCode: number): boolean {
@@ -109,7 +109,7 @@ export class CopyFilter implements MessageFilter {
     return this.#rights.hasDeny && (originsOf(record, owners)?.some(this.#isDenied) ?? true)
   }
 
-  /** Whether the reader may read this retry. While its owner is untraced, that needs rights for all possible owners. */
+  /** Whether the reader may read this retry. If its owning group is unknown, that needs rights for all candidates. */
   #mayReadRetry(record: RecordScan, owners: readonly RetryOwner[]): boolean {
     if (owners.every(this.#isPermitted)) return true
     return this.#owners.knownOwnersOf(record)?.some(this.#isPermitted) ?? false

@@ -53,14 +53,15 @@ function namedOriginsOf(record: RecordScan, owners: readonly RetryOwner[]): (str
     const isCompressed = (sysFlag & MessageSysFlag.COMPRESSED) !== 0
     return isCompressed ? [] : (tracedTopicsOf(buffer.toString('utf8', bodyAt, bodyEnd)) ?? [])
   }
-  if (HOLDING_TOPICS.has(topic)) return originsThrough(record, propertyOf(record, PropertyName.REAL_TOPIC))
+  if (HOLDING_TOPICS.has(topic))
+    return topicAndItsOrigins(record, propertyOf(record, PropertyName.REAL_TOPIC))
   if (owners.length === 0) return originsInProperties(record, topic)
   return owners.flatMap((owner) =>
-    owner.topic === undefined ? originsInProperties(record, topic) : originsThrough(record, owner.topic),
+    owner.topic === undefined ? originsInProperties(record, topic) : topicAndItsOrigins(record, owner.topic),
   )
 }
 
-function originsThrough(record: RecordScan, topic: string | undefined): (string | undefined)[] {
+function topicAndItsOrigins(record: RecordScan, topic: string | undefined): (string | undefined)[] {
   return topic === undefined ? [] : [topic, ...originsInProperties(record, topic)]
 }
 

@@ -22,7 +22,7 @@ export function keepOffsetId(store: MessageStore, properties: StoredProperties):
     properties.set([[PropertyName.UNIQ_KEY, id]])
 }
 
-/** Whether the topic has a message with this offset id, and without a unique key. */
+/** Whether the topic has a message with this offset id (broker address and log offset) and no unique key. */
 function hasOnlyOffsetId(store: MessageStore, id: string, topic: string | undefined): boolean {
   const offset = logOffsetOf(id)
   if (offset === undefined) return false

@@ -5,8 +5,8 @@ import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
 
 /**
- * Whether this message to a retry topic comes from `dlq redrive`. A client that sends back a redriven copy differs: its
- * message has a delay or a retry count.
+ * Whether this message to a retry topic comes from `dlq redrive`. If a client sends such a message back, it has a delay
+ * or a retry count, and so does not match.
  */
 export function isRedriven({ reconsumeTimes, topic }: IncomingMessage, { scan }: StoredProperties): boolean {
   if (!topic?.isRetry || reconsumeTimes !== 0) return false

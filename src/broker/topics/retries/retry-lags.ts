@@ -17,12 +17,12 @@ interface RetryLagParts {
 interface CountedRange {
   readonly from: number
   end: number
-  /** Offset of the group's first retry, or `end`. */
+  /** Offset of the group's first own retry in the range, or `end` if it has none. */
   next: number
   foreignCount: number
 }
 
-const countedByQueue = new WeakMap<ConsumeQueue, Map<string, CountedRange>>()
+const countedRangesByQueue = new WeakMap<ConsumeQueue, Map<string, CountedRange>>()
 
 /**
  * Subtracts other owners' retries from a group's lag. `next` is the offset of the group's first own retry.
@@ -37,17 +37,17 @@ export function ownLagIn(
 ): Promise<{ lag: number; next: number }> | undefined {
   if (lag === 0 || !isRetryTopic(queue.topic) || !ownerIn(queue.topic, group)) return undefined
   const isShared = parts.retryOwners.candidatesOf(queue.topic).some((owner) => owner.group !== group)
-  return isShared ? count(parts, group, queue, lag) : undefined
+  return isShared ? countOwnLag(parts, group, queue, lag) : undefined
 }
 
-async function count(
+async function countOwnLag(
   { retryOwners, views }: RetryLagParts,
   group: string,
   queue: ConsumeQueue,
   lag: number,
 ): Promise<{ lag: number; next: number }> {
-  const byGroup = countedByQueue.get(queue) ?? new Map<string, CountedRange>()
-  countedByQueue.set(queue, byGroup)
+  const byGroup = countedRangesByQueue.get(queue) ?? new Map<string, CountedRange>()
+  countedRangesByQueue.set(queue, byGroup)
   const [known, from, view] = [byGroup.get(group), queue.maxOffset - lag, views.of(queue)]
   const isValid = known?.from === from && known.end <= queue.maxOffset
   // Work on a copy, because a report and a metrics scrape can count at the same time.

@@ -34,7 +34,7 @@ export class RetryOwners {
   untraceable: { readonly count: number; readonly topic: string } | undefined
   readonly #parts: RetryOwnersParts
   readonly #deletionMarks: DeletionMarks
-  /** The owners that `trace` has found, by the record's log offset. An empty list means that it found none. */
+  /** The retry owners that `trace` has found, by the record's log offset. Empty if it found none. */
   readonly #traced = new Map<number, readonly RetryOwner[]>()
 
   constructor(parts: RetryOwnersParts) {
@@ -51,7 +51,7 @@ export class RetryOwners {
   popRetryTopicsOf(group: string, topic: string): string[] {
     const { settings, topics } = this.#parts
     const [shared, own] = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
-    // Read the older, shared topic first, because a pop that has found other retries does not wait for a trace.
+    // Read the older, shared topic first: a pop that already has retries does not wait until owners there are traced.
     if (!settings.pop.enableRetryTopicV2) return topics.get(own) ? [shared, own] : [shared]
     return settings.pop.retrieveMessageFromPopRetryTopicV1 ? [own, shared] : [own]
   }
@@ -75,7 +75,7 @@ export class RetryOwners {
     return this.knownOwnersOf(record) ?? this.#currentAndFormerOwnersOf(record.topic)
   }
 
-  /** Like `ownersOf`, but undefined if `trace` may find out more. */
+  /** Returns a retry's owners without reading other records. Undefined if tracing its earlier copies may tell more. */
   knownOwnersOf(record: RecordScan): readonly RetryOwner[] | undefined {
     const name = record.topic
     const named = this.#namedOwnerOf(record, name)
@@ -86,7 +86,7 @@ export class RetryOwners {
     return traced?.length === 0 ? this.candidatesOf(name) : traced
   }
 
-  /** Whether an owner was deleted, or has skipped its retries, after a record was stored. */
+  /** Whether a retry is obsolete: its owner (group, topic) was deleted, or skipped its retries, after it was stored. */
   isObsolete(record: RecordScan, owner: RetryOwner): boolean {
     if (this.#deletionMarks.isEmpty) return false
     if (owner.topic !== undefined) return record.physicalOffset < this.#deletionMarks.obsoleteBefore(owner)

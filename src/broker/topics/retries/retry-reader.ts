@@ -7,7 +7,7 @@ import type { RetryOwners } from './retry-owners.ts'
 import { scanCheckedRecord } from './retry-record.ts'
 
 /** Cost, in filter budget steps, of finding a record's owner. */
-const OWNER_STEPS = 80
+const OWNER_LOOKUP_STEPS = 80
 
 const scan = new RecordScan()
 
@@ -30,7 +30,7 @@ export function readRetries(
 }
 
 class OwnerFilter implements MessageFilter {
-  /** Log offsets of records whose owner is not known yet. If there are any, the read must be repeated. */
+  /** Log offsets of retries whose owning group is not known yet. If there are any, the read must be repeated. */
   readonly untraced: number[] = []
   readonly #owners: RetryOwners
   readonly #group: string
@@ -42,9 +42,9 @@ class OwnerFilter implements MessageFilter {
     this.#nextFilter = next
   }
 
-  /** The cost per record. It must equal that of the caller's own filter, whose budget the caller waits for. */
+  /** Filter budget steps per record. Must equal those of the caller's own filter, whose budget the caller awaits. */
   get steps(): number {
-    return this.#nextFilter?.steps ?? OWNER_STEPS
+    return this.#nextFilter?.steps ?? OWNER_LOOKUP_STEPS
   }
 
   mayMatch(tagsCode: number): boolean {

@@ -55,7 +55,7 @@ export async function traceRetry(
   return key === undefined || !store.index ? [] : await ownersWithKey(messages, suspects, key)
 }
 
-/** Returns those of `suspects` whose topic has a message with this key. */
+/** Returns the candidate retry owners (`suspects`) whose topic has a message with this key. */
 async function ownersWithKey(
   messages: TracerParts['messages'],
   suspects: readonly RetryOwner[],

@@ -6,7 +6,7 @@ import {
 } from '../../../protocol/model/queue-mapping.ts'
 
 /**
- * Returns the mapping that a broker stores when a tool sends `wanted`. Queues that `wanted` leaves out stay.
+ * Merges a tool's static topic mapping (`wanted`) into the stored one (`known`). Queues that it omits stay.
  * @param isForced whether `wanted` may contradict `known`
  * @throws MqError invalidParameter
  */

@@ -72,7 +72,7 @@ export class QueueMappings implements MetadataTable {
     return [...this.#movedQueues.values()]
   }
 
-  /** Whether the table still has this moved queue with the same `lateOffset`. */
+  /** Whether this moved queue is still in the table, and no more of its late messages were forwarded since. */
   isCurrent(queue: LeftQueue): boolean {
     return this.#movedQueues.get(keyOf(queue))?.lateOffset === queue.lateOffset
   }

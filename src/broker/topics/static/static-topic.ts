@@ -1,9 +1,9 @@
 import { MqError } from '../../../base/errors.ts'
 import {
   lastMappingItem,
-  ledQueues,
   type MappingItem,
   type QueueMapping,
+  queuesLedByBroker,
 } from '../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
@@ -14,9 +14,9 @@ export interface LedQueue {
   readonly mapping: QueueMapping
   /** The segment that gets new messages. It is on this broker. */
   readonly newest: MappingItem
-  /** The physical queue of `newest`. */
+  /** The physical queue that stores the newest segment. */
   readonly physical: TopicQueue
-  /** The segments that have logical offsets, oldest first. While the queue moves, `newest` is missing. */
+  /** The segments that have logical offsets, oldest first. The newest one has none yet while the queue moves. */
   readonly readable: readonly MappingItem[]
   /** Whether logical and physical offsets are the same, because the queue has never moved. */
   readonly isUnmoved: boolean
@@ -32,7 +32,7 @@ export class StaticTopic {
   constructor(mapping: QueueMapping) {
     const { hostedQueues, topic } = mapping
     this.mapping = mapping
-    this.led = Array.from(ledQueues(mapping), ([id, newest]) => {
+    this.led = Array.from(queuesLedByBroker(mapping), ([id, newest]) => {
       const segments = hostedQueues.get(id) ?? []
       const readable = segments.filter(({ logicOffset }) => logicOffset >= 0)
       const isUnmoved = segments.length === 1 && newest.logicOffset === 0 && newest.startOffset === 0
@@ -45,7 +45,7 @@ export class StaticTopic {
     return this.#byId.get(id)
   }
 
-  /** @throws MqError notLeader */
+  /** Returns a logical queue that this broker leads. @throws MqError notLeader if it does not */
   require(id: number): LedQueue {
     const queue = this.#byId.get(id)
     if (queue) return queue

@@ -31,7 +31,7 @@ const ZERO_TOTALS: UserTotals = { put: 0, fetched: 0 }
  * taken every ten seconds.
  */
 export class BrokerCounters {
-  /** Stored messages. */
+  /** Number of stored messages. */
   put = 0
   /** Bytes of stored messages in the commit log. */
   putRecordBytes = 0
@@ -49,13 +49,13 @@ export class BrokerCounters {
   skipped = 0
   /** Longest time that a pull has waited for the disk, in whole milliseconds. */
   loadMsMax = 0
-  /** `put` and `fetched` without the messages of RocketMQ's system topics. */
+  /** Number of stored messages (below: fetched messages), without those of the RocketMQ system topics. */
   userPut = 0
   userFetched = 0
   readonly #clock: Clock
   /** The recent samples of the counters, newest last. */
   readonly #samples: Sample[] = []
-  #today = -1
+  #currentDay = -1
   #yesterdayMorning = ZERO_TOTALS
   #todayMorning = ZERO_TOTALS
 
@@ -74,8 +74,8 @@ export class BrokerCounters {
     const countMax = WINDOWS_SAMPLES[2] + 1
     if (this.#samples.length > countMax) this.#samples.shift()
     const { day } = this.#clock.localTime(this.#clock.nowMs())
-    if (this.#today !== -1 && day !== this.#today) this.#rollOverDay()
-    this.#today = day
+    if (this.#currentDay !== -1 && day !== this.#currentDay) this.#rollOverDay()
+    this.#currentDay = day
   }
 
   /** Returns events per second over the last 10, 60 and 600 seconds, or over the broker's uptime if that is shorter. */
@@ -88,12 +88,12 @@ export class BrokerCounters {
     })
   }
 
-  /** Totals at the last midnight in the machine's time zone; 0 before the first midnight. */
+  /** Message totals at the last midnight in the machine's time zone; 0 before the first midnight. */
   get todayMorning(): UserTotals {
     return this.#todayMorning
   }
 
-  /** Totals at the midnight before the last one. */
+  /** Message totals at the midnight before the last one. */
   get yesterdayMorning(): UserTotals {
     return this.#yesterdayMorning
   }

@@ -146,7 +146,7 @@ export class BrokerStats implements BrokerFeature {
     if (waiter === this.putLatency) this.putLatency.cancel()
   }
 
-  /** Set only while a quota limits fetching, so that other fetches do not read the clock. */
+  /** The quotas to charge fetches to. Set only while one limits fetching, so other fetches do not read the clock. */
   #pullQuotas: Quotas | undefined
 
   chargePull(topic: string, group: string | undefined, messages: number, bytes: number): void {
@@ -215,14 +215,14 @@ export class BrokerStats implements BrokerFeature {
   find(name: string, key: string): BrokerStatsItems | undefined {
     const [traffic, unit] = this.#trafficOf(name, key)
     if (traffic) return traffic.count > 0 ? traffic.stats(unit, this.#clock.monoMs()) : undefined
-    return this.#ofQueue(name, key)
+    return this.#queueStatOf(name, key)
   }
 
   /**
    * Finds a statistic of one queue. RocketMQ's QUEUE_GET_NUMS only counts due messages of the delay
    * levels. Here it also counts what groups fetch.
    */
-  #ofQueue(name: string, key: string): BrokerStatsItems | undefined {
+  #queueStatOf(name: string, key: string): BrokerStatsItems | undefined {
     const [first = '', second = '', group = ''] = key.split('@')
     const [firstId, secondId] = [Number.parseInt(first, 10), Number.parseInt(second, 10)]
     const monoMs = this.#clock.monoMs()
@@ -263,12 +263,12 @@ export class BrokerStats implements BrokerFeature {
       case 'SNDBCK_PUT_NUMS':
         return [this.#offsetsOf(key)?.backs, 'count']
       default:
-        return [key === this.#clusterName ? this.#totalOf(name) : undefined, 'count']
+        return [key === this.#clusterName ? this.#brokerTotalOf(name) : undefined, 'count']
     }
   }
 
-  #totalOf(name: string): Traffic | undefined {
-    this.#countTotals()
+  #brokerTotalOf(name: string): Traffic | undefined {
+    this.#updateTotals()
     switch (name) {
       case 'BROKER_PUT_NUMS':
         return this.#brokerPuts
@@ -287,7 +287,7 @@ export class BrokerStats implements BrokerFeature {
     }
   }
 
-  /** @param key `topic@group` */
+  /** Returns a group's state in a topic. @param key `topic@group` */
   #offsetsOf(key: string): GroupTopicState | undefined {
     const at = key.indexOf('@')
     return at < 0 ? undefined : this.#offsets.find(key.slice(at + 1), key.slice(0, at))
@@ -323,12 +323,12 @@ export class BrokerStats implements BrokerFeature {
 
   /** Updates and samples the broker-wide counters. As in RocketMQ, they do not count requests. */
   #sampleTotals(tick: number, monoMs: number): void {
-    this.#countTotals()
+    this.#updateTotals()
     const totals = [this.#brokerPuts, this.#brokerGets, this.#userPuts, this.#userGets]
     for (const traffic of [...totals, this.#brokerAcks, this.#brokerCheckPoints]) traffic.sample(tick, monoMs)
   }
 
-  #countTotals(): void {
+  #updateTotals(): void {
     const { put, fetched, userPut, userFetched } = this.#counters
     this.#brokerPuts.count = put
     this.#brokerGets.count = fetched

@@ -41,7 +41,7 @@ export class PutLatency implements AppendWaiter {
   /** Highest latency since startup, in whole milliseconds. */
   maxMs = 0
   readonly #clock: Clock
-  readonly #puts: () => number
+  readonly #putCount: () => number
   #waiter: AppendWaiter | undefined
   /** Counter of the topic to which the measured message belongs. */
   #traffic: QueueTraffic | undefined
@@ -56,10 +56,10 @@ export class PutLatency implements AppendWaiter {
   /** @param puts returns the number of messages stored since the start */
   constructor(clock: Clock, puts: () => number) {
     this.#clock = clock
-    this.#puts = puts
+    this.#putCount = puts
   }
 
-  /** Whether a new measurement can begin. */
+  /** Whether no message is being timed, so that a new latency measurement can begin. */
   get isFree(): boolean {
     return this.#waiter === undefined
   }
@@ -131,17 +131,17 @@ export class PutLatency implements AppendWaiter {
   }
 
   #record(elapsedMs: number): void {
-    const puts = this.#puts()
+    const puts = this.#putCount()
     const weight = Math.max(1, puts - this.#putsCounted)
     this.#putsCounted = puts
     if (elapsedMs > this.maxMs) this.maxMs = elapsedMs
-    addAt(this.#rangeCounts, indexOf(RANGE_BOUNDS, elapsedMs), weight)
-    addAt(this.#buckets, indexOf(BUCKETS, elapsedMs), weight)
+    addAt(this.#rangeCounts, bucketIndexOf(RANGE_BOUNDS, elapsedMs), weight)
+    addAt(this.#buckets, bucketIndexOf(BUCKETS, elapsedMs), weight)
   }
 }
 
-/** Returns the index of the first bound that is not exceeded. */
-function indexOf(bounds: readonly number[], elapsedMs: number): number {
+/** Returns the index of the latency bucket for a duration: the first whose upper bound is not exceeded. */
+function bucketIndexOf(bounds: readonly number[], elapsedMs: number): number {
   let index = 0
   while (elapsedMs > (bounds[index] as number)) index++
   return index

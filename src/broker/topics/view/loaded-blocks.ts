@@ -6,9 +6,9 @@ import { loadBlock, type QueueSource, type SourceRange } from './queue-source.ts
 /** How long a loaded block is kept for its reader, which may have disconnected. */
 const AGE_MS_MAX = 10_000
 
-/** Beyond these limits, the oldest blocks are dropped. The newest one always stays. */
+/** Maximum size of all cached blocks. Beyond it or `BLOCKS_MAX`, the oldest are dropped, but never the newest. */
 const BYTES_MAX = 16 * 1024 * 1024
-const COUNT_MAX = 1024
+const BLOCKS_MAX = 1024
 
 interface LoadedBlock extends RecordBlock {
   readonly queue: ConsumeQueue
@@ -39,12 +39,12 @@ export class LoadedBlocks {
     return undefined
   }
 
-  /** @throws MqError busy */
+  /** Loads a range's first block from its source into the cache. @throws MqError busy */
   async load(queue: ConsumeQueue, range: SourceRange): Promise<void> {
     const { next, records } = await loadBlock(queue, range)
     this.#bytes += records.length
     for (const block of this.#blocks) {
-      if (this.#bytes <= BYTES_MAX && this.#blocks.size < COUNT_MAX) break
+      if (this.#bytes <= BYTES_MAX && this.#blocks.size < BLOCKS_MAX) break
       this.delete(block)
     }
     const { from, source } = range

@@ -21,9 +21,9 @@ export interface OffsetRange {
  * start. A method that cannot answer now must reject: an empty result means that the records are gone for good.
  */
 export interface QueueSource {
-  /** Which readers get this source's records. If `topic`, readers with the scope `log` do not. */
+  /** Which readers get this source's records. `topic` excludes readers to whom the log's retention applies. */
   readonly scope: RetentionScope
-  /** The source's first offset of a queue, or undefined. Each read calls this, and an outage must not change it. */
+  /** Returns a queue's first offset in this source, if any. It must be fast, and must not change during an outage. */
   startOf(queue: ConsumeQueue): number | undefined
   /**
    * Loads the first records of a range: valid and committed ones, without the marks of their producers.
@@ -32,7 +32,7 @@ export interface QueueSource {
   load(queue: ConsumeQueue, range: OffsetRange): Promise<RecordBlock>
   /** Offset of the source's first record that was stored at this time or later; undefined if there is none. */
   offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined>
-  /** For a source that skips damaged records: the offset after the damage at a range's start, or `from` if none. */
+  /** For a source that skips damaged records: returns the offset after damage at `range.from`, or else `range.from`. */
   afterDamage?(queue: ConsumeQueue, range: OffsetRange): Promise<number>
 }
 
@@ -57,7 +57,7 @@ export async function askSource<Result>(queue: TopicQueue, ask: () => Promise<Re
   }
 }
 
-/** @throws MqError busy */
+/** Loads a range's first records from its source. @throws MqError busy */
 export function loadBlock(queue: ConsumeQueue, { end, from, source }: SourceRange): Promise<RecordBlock> {
   return askSource(queue, async () => {
     const block = await source.load(queue, { from, end })

@@ -46,9 +46,9 @@ export interface TransactionResults {
 export interface ViewParts {
   readonly store: MessageStore
   readonly transactions: TransactionResults
-  /** Each queue's start offset for readers with the scope `topic`. */
+  /** Each queue's start offset for readers to whom the topic's own retention applies. */
   readonly topicStarts: { of(queue: TopicQueue): number }
-  /** Whether a topic has a retention or start offsets that apply to all readers. */
+  /** Whether a topic's retention and start offsets apply to all readers, whatever their protocol. */
   readonly hasOneScope: (topic: string) => boolean
   /** The sources that each scope reads, oldest records first. The local log follows the last source. */
   readonly sources: Readonly<Record<RetentionScope, readonly QueueSource[]>>
@@ -109,17 +109,17 @@ export class QueueView {
     return this.#parts.transactions.whenKnown(this.queue)
   }
 
-  /** Whether an offset is not before the segments and the log. Only records there have queue entries and index keys. */
+  /** Whether an offset is in the segments or the log, whose records have queue entries and index keys. */
   isLocal(offset: number): boolean {
     return offset >= this.queue.localStart
   }
 
-  /** Whether the next record from an offset on is only in object storage. It still counts as `isLocal`. */
+  /** Whether the next record from an offset on is in a segment that only object storage has. */
   isRemote(offset: number): boolean {
     return this.#parts.store.sealed.remoteRun(this.queue, offset) !== undefined && this.isLocal(offset)
   }
 
-  /** Starts a load if this offset is only in object storage. @returns whether the reader must wait for an arrival */
+  /** Starts a load if this offset is only in object storage. @returns whether the reader must wait for that load */
   loadRemote(offset: number): boolean {
     return this.isRemote(offset) && offset >= this.start && this.#parts.remoteLoads.begin(this.queue, offset)
   }
@@ -144,7 +144,7 @@ export class QueueView {
     return Math.max(this.queue.maxOffset - this.next(from), 0)
   }
 
-  /** The part of `lag` that can be read now. */
+  /** Number of unread offsets that can be read now, which excludes those behind an open transaction. */
   available(from = 0): number {
     return Math.max(this.end - this.next(from), 0)
   }
@@ -202,7 +202,7 @@ export class QueueView {
     return first ? first.storeTimestampMs : this.storedMsFrom(next)
   }
 
-  /** Like `storedMsFrom`, for reports. It estimates the time of a remote record. */
+  /** Store time of the first record from an offset on, for reports. Only an estimate for a record in the bucket. */
   estimatedStoredMsFrom(offset = 0): Promise<number | undefined> {
     const from = Math.max(offset, this.start)
     return this.#sourceRangeFrom(from)
@@ -220,7 +220,7 @@ export class QueueView {
     return later > this.start ? later - 1 : 0
   }
 
-  /** Advances an offset past damaged records of a source. Other gaps in a source are not losses. */
+  /** Advances an offset past damaged records of a source. Other gaps in a source do not count as lost messages. */
   async afterDamage(offset: number): Promise<number> {
     const range = this.#sourceRangeFrom(Math.max(offset, this.start))
     if (!range) return offset

@@ -43,7 +43,7 @@ export class QueueViews {
   }
 
   /**
-   * Returns a queue's view. Undefined if the queue never had a message, or is private, as clients supply the names.
+   * Returns a queue's view. Undefined if it never had a message, or is private, which clients must not reach by name.
    * @throws MqError storeUnreadable
    */
   at({ queueId, topic }: TopicQueue, scope?: ViewScope, isolation?: Isolation): QueueView | undefined {
@@ -54,12 +54,12 @@ export class QueueViews {
     return queue && this.of(queue, scope, isolation)
   }
 
-  /** The scope for a group's lag. Records that expired only for the group's protocol count while the log has them. */
+  /** Returns the retention scope for a group's lag. Records past the topic's retention count while the log has them. */
   lagScopeOf(group: string | undefined): ViewScope {
     return group !== undefined && this.scopeOf(group) === 'topic' ? 'all' : 'log'
   }
 
-  /** Like `QueueView.next`, but does not skip deleted records, so that a client notices their loss. */
+  /** Returns where a consumer resumes. It does not skip deleted records, so that the client notices their loss. */
   resumeAt({ queueId, topic }: TopicQueue, offset: number): number {
     const { store, transactions } = this.#parts
     const queue = transactions.isUnused ? undefined : store.queues.existing(topic, queueId)

@@ -43,19 +43,19 @@ export class QueueWatches {
   readonly #deadlines = new DeadlineBuckets<QueueWatch>(TICK_MS)
   readonly #timer: DeadlineTimer
   /** Topics that were deleted in this turn. */
-  readonly #deleted = new Set<string>()
+  readonly #deletedTopics = new Set<string>()
 
   constructor(parts: QueueWatchesParts) {
     this.#clock = parts.clock
-    this.#timer = new DeadlineTimer(parts.clock, this.#expire)
+    this.#timer = new DeadlineTimer(parts.clock, this.#endExpiredWatches)
     parts.arrivals.listen((queue) => {
       if (this.#deadlines.count > 0) for (const watch of this.#byQueue.of(queue)) watch.arrived()
       this.#notify(queue)
     })
     parts.topics.followRemovals(({ name, queues }) => {
       for (const queue of queues.queues) if (queue) this.#notify(queue)
-      if (this.#deleted.size === 0) parts.addWork(this.#endDeleted)
-      this.#deleted.add(name)
+      if (this.#deletedTopics.size === 0) parts.addWork(this.#endDeleted)
+      this.#deletedTopics.add(name)
     })
   }
 
@@ -107,12 +107,12 @@ export class QueueWatches {
 
   readonly #endDeleted = (): void => {
     const isAffected = ({ queues }: QueueWatch): boolean =>
-      queues.some(({ topic }) => this.#deleted.has(topic))
+      queues.some(({ topic }) => this.#deletedTopics.has(topic))
     this.#end([...this.#deadlines.items()].filter(isAffected))
-    this.#deleted.clear()
+    this.#deletedTopics.clear()
   }
 
-  readonly #expire = (): number | undefined => {
+  readonly #endExpiredWatches = (): number | undefined => {
     this.#end(this.#deadlines.takeDueItems(this.#clock.monoMs()))
     return this.#deadlines.nextMs
   }

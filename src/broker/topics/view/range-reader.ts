@@ -32,7 +32,7 @@ export class RangeReader {
   /** The messages that were read, from position 0 to `bytes`, as consecutive records in the log's format. */
   buffer: Buffer = Buffer.alloc(0)
   bytes = 0
-  /** Offset of the next read. Offsets before it that were not returned have no message. */
+  /** Queue offset for the next read. Earlier offsets that were not returned have no message. */
   next = 0
   readonly #store: MessageStore
   #reader: MessageReader | undefined
@@ -57,7 +57,7 @@ export class RangeReader {
     return loading
   }
 
-  /** Like `read`, without the copy to `buffer`. Call `scanNext` before anything else reads from the store. */
+  /** Finds a range's first messages without copying them. Call `scanNext` before anything else reads from the store. */
   locate(view: QueueView, range: QueueRangeRequest): Promise<void> | undefined {
     const { bytesMax, countMax, end, filter, from, isWhole = false } = range
     this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)

@@ -9,7 +9,7 @@ export interface CopyRights {
   readonly hasDeny: boolean
   /** Whether a Deny rule covers this topic, so that the same read of it would be refused. */
   isDenied(topic: string): boolean
-  /** Whether the retries of a group may be read. */
+  /** Whether the reader may read the retries of this consumer group. */
   hasGroup(group: string): boolean
 }
 

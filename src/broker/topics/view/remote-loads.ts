@@ -30,14 +30,14 @@ export class RemoteLoads {
     this.#parts = parts
   }
 
-  /** Whether a load for this offset is running or deferred, so that an arrival will be signalled. */
+  /** Whether a load for this offset is running or deferred, so that the queue's waiters will be woken. */
   has(queue: ConsumeQueue, offset: number): boolean {
     if (this.#loading.size === 0) return false
     const key = keyOf(queue, offset)
     return this.#loading.has(key) || this.#deferred.has(key)
   }
 
-  /** Requests the block of a remote offset. @returns false if it is in memory; otherwise an arrival follows */
+  /** Requests the block of a remote offset. @returns false if it is in memory; otherwise waiters are woken later */
   begin(queue: ConsumeQueue, offset: number): boolean {
     if (this.has(queue, offset)) return true
     if (this.#parts.store.sealed.reads.blockInMemory(queue, offset, queue.sealedEnd)) return false

@@ -44,7 +44,7 @@ export class TimeScan {
     this.#owner = owner
   }
 
-  /** Yields the smallest selected spans before an offset. Spans that it indexes on the way stay in the time index. */
+  /** Yields the selected time spans of the finest level before offset `end`. Adds missing ones to the time index. */
   spans(end: number, choice: SpanSelector): AsyncGenerator<TimeSpan> {
     const range = { from: this.#view.start, end }
     return this.#leafSpans(new TimeSpans(this.#store, this.#view.queue).of(range), range, choice)

@@ -6,7 +6,7 @@ import { type ClusterView, placedGroupsOf, reportsOf, targetsOf } from '../clust
 import type { OperationType, Proposal } from '../operation-type.ts'
 import { balancedLeaders, type LedGroup } from '../planner/leader-planner.ts'
 import { MemberPlanner, type PlacedGroup } from '../planner/member-planner.ts'
-import { BALANCE, type Move, type MoveEnd, type MovePlan, readMovePlan } from './move-plan.ts'
+import { BALANCE, type Move, type MoveEndpoint, type MovePlan, readMovePlan } from './move-plan.ts'
 import { memberMoves, proposalOf } from './move-proposal.ts'
 import { stepMoves } from './move-steps.ts'
 
@@ -49,7 +49,7 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
   return { ...proposal, title: movesMembers ? 'balance members and leaders' : 'balance leaders', notes }
 }
 
-/** Returns a group as it is after its member moves. A single broker counts as a leader that cannot move. */
+/** Returns a group as it will be after its planned member moves. A single broker counts as a fixed leader. */
 function ledGroupOf(
   { catalogue }: ClusterView,
   { members, name }: PlacedGroup,
@@ -57,7 +57,7 @@ function ledGroupOf(
   replacements: readonly Move[],
 ): LedGroup | undefined {
   const moves = replacements.filter(({ group }) => group === name)
-  const after = (seat: MoveEnd): MoveEnd =>
+  const after = (seat: MoveEndpoint): MoveEndpoint =>
     moves.find(({ from }) => from.name === seat.name)?.to ?? { name: seat.name, machine: seat.machine }
   const leader = members.find((seat) => (report ? seat.name === report.leader : members.length === 1))
   const isFree = report !== undefined && !members.some(({ isPreferred }) => isPreferred)

@@ -8,7 +8,7 @@ import { cancelledMembers, nextAction } from './move-rules.ts'
 interface GroupMoverParts {
   readonly catalogue: Pick<Catalogue, 'all' | 'group' | 'position'>
   readonly changes: Pick<MemberChanges, 'remove' | 'renouncePreference' | 'transfer'>
-  /** @throws MqError busy unless this member leads */
+  /** Returns the Raft group's state. @throws MqError busy unless this member leads */
   readonly state: () => GroupState
 }
 
@@ -16,7 +16,7 @@ interface GroupMoverParts {
 export class GroupMover {
   readonly #parts: GroupMoverParts
   #cachedMoves: { readonly revision: number; readonly moves: readonly RecordedMove[] } | undefined
-  #waitsFor = ''
+  #waitReason = ''
 
   constructor(parts: GroupMoverParts) {
     this.#parts = parts
@@ -27,12 +27,12 @@ export class GroupMover {
     const { changes, state } = this.#parts
     try {
       const action = this.#moves.length > 0 ? nextAction(this.#moves, state()) : undefined
-      this.#waitsFor = action?.kind === 'wait' ? action.reason : ''
+      this.#waitReason = action?.kind === 'wait' ? action.reason : ''
       if (!action || action.kind === 'wait') return
       if (action.isLeaving) changes.renouncePreference()
       changes[action.kind](action.name)
     } catch (error) {
-      this.#waitsFor = messageOf(error)
+      this.#waitReason = messageOf(error)
     }
   }
 
@@ -45,7 +45,7 @@ export class GroupMover {
 
   report(): Omit<GroupReport, 'bytesLeft' | 'traits'> {
     const state = this.#parts.state()
-    return { ...state, cancelled: cancelledMembers(this.#moves, state), waitsFor: this.#waitsFor }
+    return { ...state, cancelled: cancelledMembers(this.#moves, state), waitsFor: this.#waitReason }
   }
 
   get #moves(): readonly RecordedMove[] {

@@ -3,14 +3,14 @@ import { groupLock, OPERATIONS, type Operation } from '../../../protocol/catalog
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { planFieldsOf } from '../operation-type.ts'
 
-const KINDS = ['member', 'deadMember', 'leader'] as const
-const PHASES = ['waiting', 'running', 'stopping', 'done', 'undone'] as const
+const MOVE_KINDS = ['member', 'deadMember', 'leader'] as const
+const MOVE_PHASES = ['waiting', 'running', 'stopping', 'done', 'undone'] as const
 
 /** Names of the operations whose plan is a `MovePlan`. */
 export const DRAIN_MACHINE = 'drain-machine'
 export const BALANCE = 'balance'
 
-export interface MoveEnd {
+export interface MoveEndpoint {
   readonly name: string
   readonly machine: string
 }
@@ -22,11 +22,11 @@ export interface MoveEnd {
  *        '----------'-> undone
  */
 export interface Move {
-  readonly kind: (typeof KINDS)[number]
+  readonly kind: (typeof MOVE_KINDS)[number]
   readonly group: string
-  readonly from: MoveEnd
-  readonly to: MoveEnd
-  readonly phase: (typeof PHASES)[number]
+  readonly from: MoveEndpoint
+  readonly to: MoveEndpoint
+  readonly phase: (typeof MOVE_PHASES)[number]
   /** Whether a supervisor stops the old member. Otherwise the operator does. */
   readonly isSupervised: boolean
   /** The new member's Raft address, once it is assigned. */
@@ -36,7 +36,7 @@ export interface Move {
 }
 
 export interface MovePlan {
-  /** The moves of one group run in this order, one at a time. */
+  /** The planned moves. Those of one group run in this order, one at a time. */
   readonly moves: readonly Move[]
   readonly runningMax: number
   /** Copy rate limit for each move. 0 uses the machine's setting. */
@@ -51,11 +51,11 @@ export interface RecordedMove extends Move {
 export function readMovePlan(fields: JsonFields): MovePlan {
   return {
     moves: fields.objects('moves', (move) => ({
-      kind: move.word('kind', KINDS),
+      kind: move.word('kind', MOVE_KINDS),
       group: move.text('group'),
-      from: readEnd(move.object('from')),
-      to: readEnd(move.object('to')),
-      phase: move.word('phase', PHASES),
+      from: readMoveEndpoint(move.object('from')),
+      to: readMoveEndpoint(move.object('to')),
+      phase: move.word('phase', MOVE_PHASES),
       isSupervised: move.flag('isSupervised'),
       peerAddress: move.text('peerAddress'),
       bytes: move.integer('bytes'),
@@ -76,6 +76,6 @@ export function recordedMoves(catalogue: Pick<Catalogue, 'all'>, group?: string)
   })
 }
 
-function readEnd(fields: JsonFields): MoveEnd {
+function readMoveEndpoint(fields: JsonFields): MoveEndpoint {
   return { name: fields.text('name'), machine: fields.text('machine') }
 }

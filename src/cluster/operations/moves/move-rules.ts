@@ -57,7 +57,7 @@ function replacementAction(
   return isReady ? removalAction(group, from.name, to.name) : waitFor(to.name, group)
 }
 
-/** @param heir the next leader, unless another member is preferred */
+/** Returns the next action for removing a member. @param heir the next leader, unless another member is preferred */
 function removalAction({ leader, members, preferred }: GroupState, name: string, heir: string): MoveAction {
   const rest = members.filter((member) => member.isSeated && member.name !== name)
   const complete = rest.filter(({ isInSync }) => isInSync).map((member) => member.name)
@@ -76,10 +76,13 @@ function removalAction({ leader, members, preferred }: GroupState, name: string,
 
 function waitFor(name: string, { members }: GroupState): MoveAction {
   const member = members.find((each) => each.name === name)
-  return { kind: 'wait', reason: `${name} ${stageOf(member)}${member?.problem ? `: ${member.problem}` : ''}` }
+  return {
+    kind: 'wait',
+    reason: `${name} ${memberProgressText(member)}${member?.problem ? `: ${member.problem}` : ''}`,
+  }
 }
 
-function stageOf(member: ReportedMember | undefined): string {
+function memberProgressText(member: ReportedMember | undefined): string {
   if (!member) return 'has not connected yet'
   if (!member.isUp) return 'is down'
   return member.isSeated ? 'copies the messages' : 'is not in the group'

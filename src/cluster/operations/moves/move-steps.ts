@@ -59,9 +59,7 @@ export async function stepMoves<Plan extends MovePlan>(
   }
 }
 
-/**
- * Returns the running moves and those that can begin. A machine gets one member per step, so that its port is known.
- */
+/** Returns the running moves and those that can begin. A machine gets one new member per step, to learn its port. */
 function runnableMoves(situation: MoveContext): Move[] {
   const { isCancelled, plan } = situation
   const open = plan.moves.filter((move) => !isOver(move))
@@ -88,17 +86,19 @@ function outcomeOf(situation: MoveContext, move: Move, report: GroupReport | und
   if (situation.isCancelled && (move.phase === 'waiting' || move.kind === 'leader'))
     return { move: { ...move, phase: 'undone' } }
   if (!report) return { move, waitsFor: move.phase === 'waiting' ? obstacleOf(situation, move) : '' }
-  if (move.kind === 'leader') return handOver(move, report)
-  if (move.phase === 'waiting') return begin(situation, move, report)
-  return move.phase === 'running' ? copy(situation, move, report) : stop(situation, move, report)
+  if (move.kind === 'leader') return handOverOutcome(move, report)
+  if (move.phase === 'waiting') return beginMove(situation, move, report)
+  return move.phase === 'running'
+    ? copyPhaseOutcome(situation, move, report)
+    : stopPhaseOutcome(situation, move, report)
 }
 
-function handOver(move: Move, { leader, waitsFor }: GroupReport): MoveOutcome {
+function handOverOutcome(move: Move, { leader, waitsFor }: GroupReport): MoveOutcome {
   if (leader === move.to.name) return { move: { ...move, phase: 'done' } }
   return { move: move.phase === 'waiting' ? { ...move, phase: 'running' } : move, waitsFor }
 }
 
-function begin({ plan, view }: MoveContext, move: Move, report: GroupReport): MoveOutcome {
+function beginMove({ plan, view }: MoveContext, move: Move, report: GroupReport): MoveOutcome {
   const { from, group, to } = move
   // Check the safety settings again, because the plan may have been made without the group's report.
   const waitsFor = safeguardProblem(view.catalogue, { group, ...to }, report)
@@ -125,7 +125,7 @@ function begin({ plan, view }: MoveContext, move: Move, report: GroupReport): Mo
   return { move: { ...move, phase: 'running', peerAddress }, edit }
 }
 
-function copy(situation: MoveContext, move: Move, report: GroupReport): MoveOutcome {
+function copyPhaseOutcome(situation: MoveContext, move: Move, report: GroupReport): MoveOutcome {
   const { from, group, to } = move
   const next = rosterMemberOf(report, to.name)
   if (!next && situation.isCancelled && report.cancelled.includes(to.name))
@@ -141,7 +141,7 @@ function copy(situation: MoveContext, move: Move, report: GroupReport): MoveOutc
   return { move: { ...move, phase: 'stopping' }, edit }
 }
 
-function stop({ live, view }: MoveContext, move: Move, { members }: GroupReport): MoveOutcome {
+function stopPhaseOutcome({ live, view }: MoveContext, move: Move, { members }: GroupReport): MoveOutcome {
   const { from, group, isSupervised } = move
   if (isSupervised && live.machines.has(from.machine) && members.some(({ name }) => name === from.name))
     return { move, waitsFor: `${from.name} passes requests on until its clients have new routes` }

@@ -19,7 +19,7 @@ export function moveMembers(own: CatalogueParticipant, scope: Scope): void {
   if (!changes) return
   const mover = new GroupMover({ catalogue: broker.catalogue, changes, state: () => stateOf(own) })
   const { brokerClusterName, dLegerGroup, mappedFileSizeCommitLog } = membership.settings
-  // The keeper overrides `isFirst` with the value in the old member's assignment, if there is one.
+  // `isFirst` is only a default: the keeper replaces it with the value in the old member's assignment, if any.
   const traits = { brokerClusterName, dLegerGroup, mappedFileSizeCommitLog, isFirst: true }
   const report = async (): Promise<GroupReport> => {
     const bytesLeft = Math.max(storedBytesOf(broker) - (await storedBytesAt(own, mover.newMember)), 0)

@@ -6,7 +6,7 @@ interface LeaderCandidate {
 export interface LedGroup {
   readonly name: string
   readonly leader: LeaderCandidate
-  /** The members that may lead. Empty if the leader must stay. */
+  /** The members that may become this group's leader. Empty if the current leader must stay. */
   readonly candidates: readonly LeaderCandidate[]
 }
 
@@ -42,7 +42,7 @@ export function balancedLeaders(groups: readonly LedGroup[]): Map<string, Leader
 }
 
 function nextChain(byMachine: LeadersByMachine): LeaderTransfer | undefined {
-  // Share `seen` between searches: a machine that could not help a fuller one cannot help the others.
+  // Share `seen` between searches: a machine that could not relieve a fuller one cannot relieve the others either.
   const seen = new Set<string>()
   for (const [machine, { size }] of [...byMachine].sort(([, one], [, other]) => other.size - one.size)) {
     const last = chainFrom(machine, { byMachine, countMax: size - 2, seen })

@@ -41,19 +41,19 @@ export class MemberPlanner {
   constructor(targets: readonly TargetMachine[], groups: readonly PlacedGroup[]) {
     this.#targets = targets
     this.#groups = groups
-    for (const { members } of groups) for (const { machine } of members) add(this.#loads, machine, 1)
+    for (const { members } of groups) for (const { machine } of members) addToCount(this.#loads, machine, 1)
   }
 
   /** Returns the machines for a new group; fewer than `count` if there are not enough. */
   place(count: number): TargetMachine[] {
     const chosen: TargetMachine[] = []
     while (chosen.length < count) {
-      const target = this.#best(
+      const target = this.#bestMachine(
         chosen.map(({ name }) => name),
         chosen.map(({ zone }) => zone),
       )
       if (!target) break
-      add(this.#loads, target.name, 1)
+      addToCount(this.#loads, target.name, 1)
       chosen.push(target)
     }
     return chosen
@@ -76,12 +76,12 @@ export class MemberPlanner {
     const movable = this.#movable().filter(
       ({ member }) => names.includes(member.machine) && !member.isPreferred,
     )
-    const moves = movable.flatMap(({ group, member }) => this.#improve(group, member, false) ?? [])
+    const moves = movable.flatMap(({ group, member }) => this.#moveIfBetter(group, member, false) ?? [])
     // Take from the fullest machines first, so that no machine gives up a member and then needs one.
     const loadMin = (): number => lowestOf(names.map((name) => this.#loadOf(name)))
     for (let level = highestOf(this.#loads.values()); level > loadMin() + 1; level--)
       for (const { group, member } of movable) {
-        const move = this.#loadOf(member.machine) >= level && this.#improve(group, member, true)
+        const move = this.#loadOf(member.machine) >= level && this.#moveIfBetter(group, member, true)
         if (move) moves.push(move)
       }
     return moves
@@ -99,8 +99,8 @@ export class MemberPlanner {
     )
   }
 
-  #improve(group: PlacedGroup, member: PlacedMember, isForLoad: boolean): PlannedMove | undefined {
-    const zones = this.#zonesBeside(group, member)
+  #moveIfBetter(group: PlacedGroup, member: PlacedMember, isForLoad: boolean): PlannedMove | undefined {
+    const zones = this.#otherMembersZones(group, member)
     const isDue = !this.#moved.has(member) && (isForLoad || zones.includes(member.zone))
     const target = isDue && this.#targetFor(group, member)
     if (!target) return undefined
@@ -114,14 +114,14 @@ export class MemberPlanner {
   /** Chooses a new machine for a member. Excludes machines that the group is leaving: their members may still run. */
   #targetFor(group: PlacedGroup, member: PlacedMember): TargetMachine | undefined {
     const used = group.members.flatMap((each) => [each.machine, this.#moved.get(each)?.name ?? ''])
-    return this.#best(used, this.#zonesBeside(group, member))
+    return this.#bestMachine(used, this.#otherMembersZones(group, member))
   }
 
-  #zonesBeside({ members }: PlacedGroup, member: PlacedMember): string[] {
+  #otherMembersZones({ members }: PlacedGroup, member: PlacedMember): string[] {
     return members.filter((each) => each !== member).map((each) => (this.#moved.get(each) ?? each).zone)
   }
 
-  #best(usedMachines: readonly string[], usedZones: readonly string[]): TargetMachine | undefined {
+  #bestMachine(usedMachines: readonly string[], usedZones: readonly string[]): TargetMachine | undefined {
     let best: TargetMachine | undefined
     let [zoneCountMin, loadMin] = [Number.POSITIVE_INFINITY, 0]
     for (const target of this.#targets) {
@@ -136,8 +136,8 @@ export class MemberPlanner {
 
   #move(group: PlacedGroup, member: PlacedMember, target: TargetMachine): PlannedMove {
     this.#moved.set(member, target)
-    add(this.#loads, target.name, 1)
-    add(this.#loads, member.machine, -1)
+    addToCount(this.#loads, target.name, 1)
+    addToCount(this.#loads, member.machine, -1)
     return { group: group.name, member, target }
   }
 
@@ -146,7 +146,7 @@ export class MemberPlanner {
   }
 }
 
-function add(counts: Map<string, number>, name: string, count: number): void {
+function addToCount(counts: Map<string, number>, name: string, count: number): void {
   counts.set(name, (counts.get(name) ?? 0) + count)
 }
 

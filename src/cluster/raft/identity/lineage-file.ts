@@ -17,7 +17,7 @@ const RETRY_MS = 5000
 
 interface LineageState {
   readonly lineage: GroupLineage
-  /** Proofs with which a successor group can fence this one: one for each haSecret that the store has used in it. */
+  /** Tokens by which a successor Raft group proves that it replaces this one: one per haSecret the store has used. */
   readonly heldProofs: readonly string[]
   /** Another group that was seen serving under this name, with the brokerName and NameServers of that time. */
   readonly rival?: { readonly holder: NameHolder; readonly scope: string } | undefined
@@ -31,8 +31,8 @@ interface LineageFileOptions {
 }
 
 /**
- * The lineage file. It is outside `ternmq/raft` to survive a manual recovery. Backups omit it, as a restore may be a
- * trial.
+ * File with the store's Raft group history. It is outside `ternmq/raft` to survive a manual recovery. Backups omit it,
+ * as a restore may be a test.
  */
 export const LINEAGE_FILE = new StateFile<LineageState>('ternmq/raft-group.json', {
   about: 'id of the Raft group, the groups that it replaces, and the group that has fenced it',
@@ -73,19 +73,19 @@ export class LineageFile {
 
   set rival(holder: NameHolder | undefined) {
     if (holder?.id !== this.rival?.id)
-      this.#put({ ...this.#content, rival: holder && { holder, scope: this.#scope } })
+      this.#save({ ...this.#content, rival: holder && { holder, scope: this.#scope } })
   }
 
   /**
-   * @param id the group id from the Raft log, which wins: an earlier release may have moved the store to another group
+   * Called when the store opens. @param id the Raft log's group id, which wins: an older release may have changed it
    */
   opened(id: string | undefined): void {
     if (!this.#isRead) this.#read()
     if (id === undefined) return
     const [proof, { heldProofs }] = [this.#proofs.ofReplaced(id), this.#content]
-    if (id !== this.lineage.id) this.#put({ lineage: { ...NO_LINEAGE, id }, heldProofs: [proof] })
+    if (id !== this.lineage.id) this.#save({ lineage: { ...NO_LINEAGE, id }, heldProofs: [proof] })
     else if (!heldProofs.includes(proof))
-      this.#put({ ...this.#content, heldProofs: joinedIds(heldProofs, [proof]) })
+      this.#save({ ...this.#content, heldProofs: joinedIds(heldProofs, [proof]) })
   }
 
   /**
@@ -102,7 +102,7 @@ export class LineageFile {
     this.#content = content
   }
 
-  /** Merges what another member knows about this group's lineage, or what a NameServer entry proves. */
+  /** Merges what another member or a NameServer entry proves about this Raft group's predecessors and successor. */
   learn(other: GroupLineage): void {
     const own = this.lineage
     if (own.id === '') return
@@ -120,12 +120,12 @@ export class LineageFile {
       replacedBy: own.replacedBy || replacedBy,
       proofs: own.proofs.length > 0 ? own.proofs : proofs,
     }
-    if (JSON.stringify(lineage) !== JSON.stringify(own)) this.#put({ ...this.#content, lineage })
+    if (JSON.stringify(lineage) !== JSON.stringify(own)) this.#save({ ...this.#content, lineage })
   }
 
   /** Repeats a failed write. */
   tick(): void {
-    if (this.#retryMs !== undefined && this.#host.clock.monoMs() >= this.#retryMs) this.#put(this.#content)
+    if (this.#retryMs !== undefined && this.#host.clock.monoMs() >= this.#retryMs) this.#save(this.#content)
   }
 
   #read(): void {
@@ -141,7 +141,7 @@ export class LineageFile {
     this.#isRead = true
   }
 
-  #put(content: LineageState): void {
+  #save(content: LineageState): void {
     const { clock, log } = this.#host
     this.#content = content
     try {

@@ -33,11 +33,11 @@ import { SuccessionProofs } from './succession-proofs.ts'
 
 /** How long a starting member waits for the other members, and for a minority of the NameServers. */
 const CONTACT_MS = 1000
-const REVIEW_MS = 1000
+const NAME_CHECK_MS = 1000
 
 /** Minimum time that another group must be missing from the routes before it counts as gone. */
 const ABSENT_MS_MIN = 5000
-const ABSENT_ELECTIONS = 5
+const ABSENT_ELECTION_TIMEOUTS = 5
 
 /** The open store of a member. */
 export interface GuardedStore {
@@ -58,7 +58,7 @@ interface NameGuardParts {
   /** Returns `host:port` of this member for clients. */
   readonly address: () => string
   readonly store: () => GuardedStore | undefined
-  /** Called when `isAdmitted` or `fence` has changed. */
+  /** Called when this member becomes eligible for elections (`isAdmitted`), or is fenced or unfenced. */
   readonly onChange: () => void
 }
 
@@ -72,7 +72,7 @@ export class NameGuard implements RaftRegistrationGate {
   readonly #proofs: SuccessionProofs
   readonly #lineageFile: LineageFile
   readonly #watches: readonly NameWatch[]
-  /** This field and `#roster` keep their values while the broker restarts. */
+  /** Whether the store belongs to a Raft group. Like `#roster`, it keeps its value while the broker restarts. */
   #isInGroup = false
   #roster = NO_ROSTER
   /** Whether this member founded its group while no NameServer responded. */
@@ -96,7 +96,7 @@ export class NameGuard implements RaftRegistrationGate {
       Promise.reject(new MqError('shuttingDown', 'the broker starts again'))
     const watchParts = {
       ...{ host, brokerName, client: { invoke }, raftAddress: configured.get(dLegerSelfId) ?? '' },
-      absentMs: Math.max(ABSENT_MS_MIN, ABSENT_ELECTIONS * raftElectionTimeoutMs),
+      absentMs: Math.max(ABSENT_MS_MIN, ABSENT_ELECTION_TIMEOUTS * raftElectionTimeoutMs),
       own: () => (this.#isInGroup ? this.#ownEntry : { ...this.#ownEntry, id: '' }),
       onLook: () => this.review(),
     }
@@ -140,12 +140,12 @@ export class NameGuard implements RaftRegistrationGate {
     this.#lineageFile.opened(groupId)
     this.#isInGroup = (groupId ?? damage) !== undefined && this.#lineageFile.lineage.id !== ''
     this.#startedMs ??= this.#parts.host.clock.monoMs()
-    // Apply a fence from an earlier run before the first Raft frame arrives.
+    // Restore the fence (another group has the name) from an earlier run before the first Raft frame arrives.
     this.fence = this.#isInGroup ? this.fence || this.#fenceOf(this.#lineageFile.rival) : ''
     this.isAdmitted &&= this.#isInGroup
   }
 
-  /** Merges another member's lineage. Called for each handshake and report. */
+  /** Merges what another member knows about the group's predecessors. Called for each handshake and report. */
   learnLineage(other: GroupLineage | undefined): void {
     if (!other || !this.#isInGroup) return
     const before = this.#lineageFile.lineage
@@ -156,7 +156,7 @@ export class NameGuard implements RaftRegistrationGate {
   tick(): void {
     if (!this.#parts.store() || this.#isClosed) return
     for (const watch of this.#watches) if (watch.isDue) void this.#pollNamesrv(watch)
-    if (!this.isAdmitted || this.#parts.host.clock.monoMs() - this.#reviewedMs >= REVIEW_MS) this.review()
+    if (!this.isAdmitted || this.#parts.host.clock.monoMs() - this.#reviewedMs >= NAME_CHECK_MS) this.review()
     this.#lineageFile.tick()
   }
 
@@ -200,22 +200,26 @@ export class NameGuard implements RaftRegistrationGate {
       return `its store was in group ${former}, which may still run. Start a NameServer of namesrvAddr, so that it can check that`
     const rival = rivalOfFounder(this.#evidence(this.#reachableWatches))
     if (!rival) return undefined
-    this.#remember(rival)
+    this.#storeLastingRival(rival)
     const taken = `it begins no group, because ${holderText(rival.holder)} has the name ${config.brokerName}`
     if (!rival.isLasting) return `${taken}. It does when that group has left the routes for some seconds`
     return `${taken}. For a trial, use another NameServer or brokerName. To replace that group, stop it, and run: ternmq broker recover ${config.brokerName} --from ${this.#parts.address()}`
   }
 
   /**
-   * Stores the lineage of a group that this store is about to found.
+   * Stores the id and predecessors of a Raft group that this store is about to found.
    * @param givenUp set if an operator has chosen this store over all other groups
    * @throws the disk's error
    */
   begin(givenUp?: readonly string[]): GroupLineage {
     const former = this.#lineageFile.lineage
     const id = this.#parts.host.random.bytes(8).toString('hex')
-    const replaces = joinedIds(former.replaces, [former.id], givenUp ? [...this.#otherIds, ...givenUp] : [])
-    const follows = joinedIds(former.follows, this.#otherIds).filter((each) => !replaces.includes(each))
+    const replaces = joinedIds(
+      former.replaces,
+      [former.id],
+      givenUp ? [...this.#otherGroupIds, ...givenUp] : [],
+    )
+    const follows = joinedIds(former.follows, this.#otherGroupIds).filter((each) => !replaces.includes(each))
     this.#lineageFile.begin({ id, replaces, follows })
     this.#isUnannounced = this.#reachableWatches.length === 0
     return this.#lineageFile.lineage
@@ -223,7 +227,9 @@ export class NameGuard implements RaftRegistrationGate {
 
   /** Called when an operator has chosen this group over all others. */
   replaceOtherGroups(givenUp: readonly string[]): void {
-    this.#lineageFile.add({ replaces: [...this.#otherIds, ...givenUp].filter((id) => id !== this.groupId) })
+    this.#lineageFile.add({
+      replaces: [...this.#otherGroupIds, ...givenUp].filter((id) => id !== this.groupId),
+    })
     this.#lineageFile.rival = undefined
     this.review()
   }
@@ -271,7 +277,7 @@ export class NameGuard implements RaftRegistrationGate {
     return isLate && this.#reachableWatches.length >= majorityOf(this.#watches.length)
   }
 
-  get #otherIds(): string[] {
+  get #otherGroupIds(): string[] {
     const holders = [this.#lineageFile.rival, ...this.#watches.map(({ observation }) => observation?.holder)]
     const lists = holders.flatMap((each) => (each ? [each.follows, each.replaces, [each.id]] : []))
     return joinedIds(...lists, [this.#lineageFile.lineage.replacedBy])
@@ -295,16 +301,16 @@ export class NameGuard implements RaftRegistrationGate {
       if (stored) this.#lineageFile.learn(this.#proofs.provenPart(stored))
     if (this.#isUnannounced && this.#reachableWatches.length > 0) {
       this.#isUnannounced = false
-      this.#lineageFile.add({ follows: this.#otherIds.filter((id) => id !== this.groupId) })
+      this.#lineageFile.add({ follows: this.#otherGroupIds.filter((id) => id !== this.groupId) })
     }
     // Do not decide yet: the first NameServer to respond may be the only one that disagrees.
     if (!this.isAdmitted && !this.#hasLeader && !this.#hasAskedNamesrvs) return this.#lineageFile.rival
     const rival = rivalOfMember(this.#evidence(this.#watches))
-    this.#remember(rival)
+    this.#storeLastingRival(rival)
     return rival?.holder
   }
 
-  #remember(rival: RivalGroup | undefined): void {
+  #storeLastingRival(rival: RivalGroup | undefined): void {
     if (!rival || rival.isLasting) this.#lineageFile.rival = rival?.holder
   }
 
@@ -346,7 +352,7 @@ export class NameGuard implements RaftRegistrationGate {
   }
 }
 
-/** @returns undefined if the stored entry has all that this member knows */
+/** Returns the name's NameServer entry with this member's knowledge merged in. Undefined if nothing changes. */
 function updatedEntry(stored: NameHolder | undefined, own: NameHolder): NameHolder | undefined {
   if (stored?.id !== own.id) return own
   const members = Object.entries(own.members).map(

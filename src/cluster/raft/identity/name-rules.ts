@@ -4,7 +4,7 @@ import type { GroupLineage, NameHolder } from '../../../protocol/model/group-lin
 export interface NamesrvObservation {
   /** The Raft group that holds the name at this NameServer. */
   readonly holder: NameHolder | undefined
-  /** This NameServer's vote. Below 1 for an embedded one that namesrvAddr lacks, or lists under another address. */
+  /** The weight of this NameServer's vote. Below 1 for an embedded one that namesrvAddr lacks or lists differently. */
   readonly weight: number
   /** Whether the name's holder is another group whose leader has responded. */
   readonly isLed: boolean
@@ -17,13 +17,13 @@ export interface NamesrvObservation {
 export interface NameEvidence {
   readonly own: NameHolder
   readonly sightings: readonly NamesrvObservation[]
-  /** Another group that has a majority of this member's dLegerPeers. */
+  /** Another Raft group to which a majority of the members in this member's dLegerPeers belong. */
   readonly surrounding: NameHolder | undefined
   /** Another group that was seen serving under this name earlier. */
   readonly remembered: NameHolder | undefined
   /** Whether another member of this group leads, and so has found the name free. */
   readonly hasLeader: boolean
-  /** Returns a holder's lineage without the claims that it cannot prove. */
+  /** Returns a name holder's claims about its predecessor groups, without those that it cannot prove. */
   readonly provenPart: (holder: NameHolder) => GroupLineage
 }
 
@@ -48,19 +48,21 @@ export function rivalOfMember({
     sightings.some((each) => each.isLed && each.holder?.id === id)
   const successors = others.filter((other) => isPredecessorOf(own, other))
   const proven = successors.find((other) => isLed(other) || isPredecessorOf(own, provenPart(other)))
-  // A successor without a proof may be a restore with another haSecret, so it counts while its entry exists.
+  // A successor group without a proof may be a restore with another haSecret, so it counts while its entry exists.
   const successor = proven ?? successors[0]
   if (successor) return { holder: successor, isLasting: proven !== undefined }
   if (hasLeader) return undefined
   if (surrounding && !isPredecessorOf(surrounding, own)) return { holder: surrounding, isLasting: true }
-  // Count votes: NameServers can disagree, because an embedded one comes with its store.
+  // Count the NameServers' votes, as they can disagree: an embedded NameServer's data belongs to its own store.
   const countOf = ({ id }: NameHolder): number =>
     sightings.reduce((sum, { holder, weight }) => sum + (holder?.id === id ? weight : 0), 0)
   // Ignore predecessor groups: they give up the name when they read one entry of this group.
   const contenders = countOf(own) < 1 ? others : others.filter((other) => !isPredecessorOf(other, own))
   const holder = contenders.find(
     (other) =>
-      (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
+      (countOf(other) - countOf(own) ||
+        memberCountOf(other) - memberCountOf(own) ||
+        (other.id < own.id ? 1 : -1)) > 0,
   )
   if (holder) return { holder, isLasting: isLed(holder) }
   if (!remembered || countOf(own) > 0 || isGivenUp(remembered, own)) return undefined
@@ -68,7 +70,7 @@ export function rivalOfMember({
 }
 
 /**
- * Finds the group that keeps a store from founding its own. `own` is its former group, with the new members.
+ * Finds a Raft group that prevents this store from founding one. `own` is its former group, with the new members.
  * @returns undefined if the store may found one
  */
 export function rivalOfFounder({ own, remembered, sightings }: NameEvidence): RivalGroup | undefined {
@@ -102,6 +104,6 @@ export function isPredecessorOf({ id }: GroupLineage, { follows, replaces }: Gro
   return replaces.includes(id) || follows.includes(id)
 }
 
-function sizeOf({ members }: NameHolder): number {
+function memberCountOf({ members }: NameHolder): number {
   return Object.keys(members).length
 }

@@ -1,7 +1,7 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { DUPLICATE_BROKERS_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
-import { isInRoster } from '../../../protocol/body/replication-status.ts'
+import { isInRaftConfig } from '../../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import {
@@ -19,9 +19,9 @@ import { isPredecessorOf, type NamesrvObservation } from './name-rules.ts'
 
 /** Pauses between two NameServer polls: while this group holds the name, and otherwise. */
 const HELD_PAUSE_MS = 2000
-const PAUSE_MS = 1000
+const POLL_PAUSE_MS = 1000
 
-/** A group that has held the name this long takes priority over one that found the NameServer empty. */
+/** A group that has held the brokerName this long takes priority over one that claimed it at an empty NameServer. */
 const SETTLED_MS = 10_000
 
 interface NameWatchParts {
@@ -57,12 +57,12 @@ export class NameWatch {
   readonly #parts: NameWatchParts
   readonly #requests: GroupRequests
   #polling: Promise<void> | undefined
-  #dueMs = 0
+  #nextPollMs = 0
   #heldSinceMs = Number.POSITIVE_INFINITY
-  /** When the routes may last have listed a broker of another group, and its leader. */
+  /** The last time at which the routes may have listed a broker of another Raft group. */
   #otherGroupSeenMs = 0
-  #leaderMs = 0
-  /** The address under which tools find this member although it is not registered. */
+  #otherLeaderSeenMs = 0
+  /** The address under which tools find this member while it is kept out of the routes. */
   #keptOutAddress: string | undefined
 
   constructor(namesrv: string, parts: NameWatchParts) {
@@ -72,7 +72,7 @@ export class NameWatch {
   }
 
   get isDue(): boolean {
-    return !this.#polling && this.#parts.host.clock.monoMs() >= this.#dueMs
+    return !this.#polling && this.#parts.host.clock.monoMs() >= this.#nextPollMs
   }
 
   /** Polls the NameServer, or joins a poll that is under way. */
@@ -94,7 +94,7 @@ export class NameWatch {
       key: this.#parts.brokerName,
       value: JSON.stringify(holder),
     }
-    await this.#change(RequestCode.PUT_KV_CONFIG, fields)
+    await this.#sendChange(RequestCode.PUT_KV_CONFIG, fields)
   }
 
   /** Adds this member to the brokers that are kept out of the routes. */
@@ -102,14 +102,14 @@ export class NameWatch {
     this.#heldSinceMs = Number.POSITIVE_INFINITY
     if (this.#keptOutAddress === address) return
     const fields = { namespace: DUPLICATE_BROKERS_NAMESPACE, key: address, value: this.#parts.brokerName }
-    if (await this.#change(RequestCode.PUT_KV_CONFIG, fields)) this.#keptOutAddress = address
+    if (await this.#sendChange(RequestCode.PUT_KV_CONFIG, fields)) this.#keptOutAddress = address
   }
 
   async unmarkKeptOut(): Promise<void> {
     const key = this.#keptOutAddress
     this.#keptOutAddress = undefined
     if (key !== undefined)
-      await this.#change(RequestCode.DELETE_KV_CONFIG, { namespace: DUPLICATE_BROKERS_NAMESPACE, key })
+      await this.#sendChange(RequestCode.DELETE_KV_CONFIG, { namespace: DUPLICATE_BROKERS_NAMESPACE, key })
   }
 
   async #read(): Promise<void> {
@@ -124,9 +124,9 @@ export class NameWatch {
       throw rejectionOf(code, remark)
     const [stored, own, nowMs] = [parseHolder(extFields.value), this.#parts.own(), host.clock.monoMs()]
     if (this.state !== 'up' || stored?.id !== this.stored?.id)
-      [this.#otherGroupSeenMs, this.#leaderMs] = [nowMs, nowMs]
+      [this.#otherGroupSeenMs, this.#otherLeaderSeenMs] = [nowMs, nowMs]
     this.stored = stored
-    // Keep the name if a NameServer without a disk has restarted. A true successor would have named this group.
+    // Keep the name if a NameServer has only forgotten it in a restart. A real successor would have named this group.
     const isForgotten =
       nowMs - this.#heldSinceMs >= SETTLED_MS &&
       this.observation?.holder?.id === own.id &&
@@ -153,22 +153,22 @@ export class NameWatch {
     const strangers = new Map([...listed].filter(([, address]) => !addresses.includes(address)))
     const master = strangers.get(MASTER_ID)
     if (strangers.size > 0) this.#otherGroupSeenMs = nowMs
-    if (master !== undefined) this.#leaderMs = nowMs
+    if (master !== undefined) this.#otherLeaderSeenMs = nowMs
     const led = master === undefined ? undefined : await this.#groupLedAt(master)
     return {
       holder: stored ?? led,
       weight: this.#parts.weight,
       isLed: led !== undefined,
       isDeserted: nowMs - this.#otherGroupSeenMs >= absentMs,
-      isLeaderless: nowMs - this.#leaderMs >= absentMs,
+      isLeaderless: nowMs - this.#otherLeaderSeenMs >= absentMs,
     }
   }
 
-  /** @returns undefined unless the leader of another group responds */
+  /** Returns the other Raft group whose leader responds at an address, or undefined. */
   async #groupLedAt(address: string): Promise<NameHolder | undefined> {
     const raft = (await this.#requests.statusAt(address))?.raft
     if (!raft || raft.leader !== raft.name) return undefined
-    const members = raft.members.filter(isInRoster)
+    const members = raft.members.filter(isInRaftConfig)
     const isOwn = raft.lineage
       ? raft.lineage.id === this.#parts.own().id
       : raft.members.some(({ raftAddress }) => raftAddress === this.#parts.raftAddress)
@@ -185,11 +185,11 @@ export class NameWatch {
     // List this member again later, because the NameServer may return without its entries.
     if (state === 'down') this.#keptOutAddress = undefined
     this.#polling = undefined
-    this.#dueMs = this.#parts.host.clock.monoMs() + (isHeld ? HELD_PAUSE_MS : PAUSE_MS)
+    this.#nextPollMs = this.#parts.host.clock.monoMs() + (isHeld ? HELD_PAUSE_MS : POLL_PAUSE_MS)
     this.#parts.onLook()
   }
 
-  async #change(code: number, fields: Readonly<Record<string, string>>): Promise<boolean> {
+  async #sendChange(code: number, fields: Readonly<Record<string, string>>): Promise<boolean> {
     try {
       return (await this.#requests.invoke(this.namesrv, code, fields)).code === ResponseCode.SUCCESS
     } catch (error) {

@@ -2,7 +2,7 @@ import type { GroupLineage } from '../../../protocol/model/group-lineage.ts'
 import { proofOf } from '../../../replication/stream/handshake.ts'
 import type { ClusterSettings } from '../../cluster-config.ts'
 
-/** Length of a proof in hex digits. It is short because a handshake must hold all proofs of a lineage. */
+/** Length of a succession proof in hex digits. Short, as a handshake carries those for all predecessor groups. */
 const PROOF_LENGTH = 24
 
 type Settings = Pick<ClusterSettings, 'brokerName' | 'haSecret'>
@@ -15,9 +15,7 @@ export class SuccessionProofs {
     this.#settings = settings
   }
 
-  /**
-   * Returns the proof that a group was replaced, which is secret until then. That is final, so it names no successor.
-   */
+  /** Returns the token that proves a group was replaced. It is secret until then, and is valid for any successor. */
   ofReplaced(id: string): string {
     return this.#sign('replaced', id)
   }
@@ -28,7 +26,7 @@ export class SuccessionProofs {
     return [...new Set([...proofs, ...replaced, ...follows.map((each) => this.#sign('follows', id, each))])]
   }
 
-  /** Returns an entry's lineage without the claims that it does not prove. */
+  /** Returns an entry's claims about predecessor groups, without those that lack a valid proof. */
   provenPart({ follows, id, proofs, replaces }: GroupLineage): GroupLineage {
     return {
       id,

@@ -1,4 +1,4 @@
-// Any user passes here, because the handlers check the virtual host's permissions.
+// These calls admit any user, because their handlers check the virtual host's permissions.
 
 import { adminCalls } from '../../../auth/requests/admin-call.ts'
 import { asChange, asQuery } from '../../../auth/requests/declaration.ts'

@@ -1,5 +1,5 @@
 import { countText } from '../../../admin/output/rows.ts'
-import { ternmq } from '../../../admin/output/shell-words.ts'
+import { ternmqCommand } from '../../../admin/output/shell-words.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
 import type { QueueFigures, QueueReport } from '../model/types/vhost-reports.ts'
 
@@ -16,7 +16,7 @@ export function engineProblems(
   broker: string,
   { blockedCount, lostCount, problem, refusal }: QueueReport,
 ): Problem[] {
-  const about = { severity: 'critical', broker, command: ternmq('doctor') } as const
+  const about = { severity: 'critical', broker, command: ternmqCommand('doctor') } as const
   const blocked = `${broker} blocks ${countText(blockedCount, 'publishing connection')}: ${refusal}.`
   const lost = `The queues of ${broker} have lost ${countText(lostCount, 'message')} that could not be read.`
   const problems: Problem[] = [
@@ -49,8 +49,8 @@ export function readyCountText({ queue, ready, vhost }: QueueFigures): string {
 }
 
 export function queueCommand(name: string, { queue, vhost }: QueueFigures): string {
-  // A client chooses the queue name, so the name must not be parsed as a flag.
-  return ternmq(
+  // Clients choose queue names, so build the suggested command such that a name cannot be parsed as a flag.
+  return ternmqCommand(
     'queue',
     name,
     ...(vhost === '/' ? [] : [`--vhost=${vhost}`]),

@@ -92,8 +92,8 @@ function messageRowsOf(broker: Broker): Row[] {
     ['global_messages_acknowledged_total', 'Acknowledged messages', manual.acked],
     ['global_messages_delivered_consume_manual_ack_total', 'Deliveries to consumers', manual.pushed],
     ['global_messages_delivered_consume_auto_ack_total', 'The same with no-ack', traffic.pushedWithoutAck],
-    ['global_messages_delivered_get_manual_ack_total', 'Deliveries by basic.get', traffic.got],
-    ['global_messages_delivered_get_auto_ack_total', 'The same with no-ack', traffic.gotWithoutAck],
+    ['global_messages_delivered_get_manual_ack_total', 'Deliveries by basic.get', traffic.basicGetsWithAck],
+    ['global_messages_delivered_get_auto_ack_total', 'The same with no-ack', traffic.basicGetsWithoutAck],
     ['global_messages_get_empty_total', 'basic.get at an empty queue', traffic.emptyGets],
     ['global_messages_delivered_total', 'Deliveries from queues', totals.delivered],
     ['global_messages_redelivered_total', 'Deliveries that may be repeats', totals.redelivered],
@@ -108,7 +108,7 @@ async function countClients(
   const { host } = broker
   const { vhosts } = broker.feature(amqpModel)
   const slices = new WorkSlices(host.clock, 4096)
-  // Read both in one step, or the derived count of closed connections could decrease.
+  // Read both counts together, or their difference, the count of closed connections, could decrease.
   const [open, opened] = [[...vhosts.connections()], vhosts.traffic.connectionsOpened]
   let [channels, publishers] = [0, 0]
   for (const connection of open)

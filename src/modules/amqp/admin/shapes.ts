@@ -1,13 +1,13 @@
 import {
+  booleanField,
   count,
   decimal,
   type Fields,
   objectOf,
   ref,
   text,
-  time,
+  timeFields,
   undescribedFields,
-  yesOrNo,
 } from '../../../dashboard/api/fields.ts'
 
 /** Describes the two output fields for a nested table: `name=value` text, and a JSON object. */
@@ -19,7 +19,7 @@ export function tableFields(name: string, mapName: string, about: string): Field
 }
 
 export const messageContent: Fields = {
-  isBodyCut: yesOrNo(),
+  isBodyCut: booleanField(),
   ...tableFields('properties', 'propertyMap', 'its properties, with its headers'),
   body: text('read as UTF-8'),
   bodyBase64: text('the bytes of a body that is not text'),
@@ -30,7 +30,7 @@ const argumentFields = tableFields('arguments', 'argumentMap', 'the arguments of
 
 const definitionFields = {
   ...undescribedFields(text, 'vhost', 'type', 'policy'),
-  ...undescribedFields(yesOrNo, 'isDurable', 'isAutoDelete'),
+  ...undescribedFields(booleanField, 'isDurable', 'isAutoDelete'),
   ...argumentFields,
 }
 
@@ -42,9 +42,9 @@ export const vhostShapes = {
     additionalProperties: ref('TableValue'),
   },
   ListSize: objectOf({ total: count('rows of all pages') }),
-  CreatedItem: objectOf({ isNew: yesOrNo('false if it existed before') }),
+  CreatedItem: objectOf({ isNew: booleanField('false if it existed before') }),
   DeletedItem: objectOf({
-    isMissing: yesOrNo('a deletion with ifExists found nothing to delete'),
+    isMissing: booleanField('a deletion with ifExists found nothing to delete'),
     messages: count('ready messages that were deleted'),
   }),
   VirtualHost: objectOf({
@@ -55,7 +55,7 @@ export const vhostShapes = {
     ...tableFields('limits', 'limitMap', 'max-connections and max-queues'),
   }),
   Queue: objectOf({
-    ...{ ...definitionFields, queue: text(), isExclusive: yesOrNo(), operatorPolicy: text() },
+    ...{ ...definitionFields, queue: text(), isExclusive: booleanField(), operatorPolicy: text() },
     ready: count('messages that wait for a consumer'),
     unacked: count('messages that consumers hold'),
     bytes: count('of the bodies of both'),
@@ -73,19 +73,19 @@ export const vhostShapes = {
     ...undescribedFields(text, 'address', 'user'),
     channel: count(),
     prefetch: count('0: no limit'),
-    ...undescribedFields(yesOrNo, 'needsAck', 'isExclusive'),
-    isActive: yesOrNo('false while it waits behind a single active consumer'),
+    ...undescribedFields(booleanField, 'needsAck', 'isExclusive'),
+    isActive: booleanField('false while it waits behind a single active consumer'),
   }),
   QueuedMessage: objectOf({
     position: count('among the ready messages, from 1'),
-    ...time('stored', 'when the broker stored it'),
+    ...timeFields('stored', 'when the broker stored it'),
     ...undescribedFields(text, 'exchange', 'routingKey'),
-    isRedelivered: yesOrNo(),
+    isRedelivered: booleanField(),
     ...messageContent,
     decodedBody: ref('Decoded'),
   }),
   PublishedMessage: objectOf(undescribedFields(text, 'exchange', 'routingKey')),
-  Exchange: objectOf({ ...definitionFields, exchange: text(), isInternal: yesOrNo() }),
+  Exchange: objectOf({ ...definitionFields, exchange: text(), isInternal: booleanField() }),
   Binding: objectOf({
     ...undescribedFields(text, 'vhost', 'exchange', 'destination', 'routingKey'),
     kind: text('of the destination: queue or exchange'),

@@ -10,7 +10,7 @@ import { queueProblems } from './queue-problems.ts'
 
 const ROWS_MAX = 10
 
-/** Advice by problem kind. Other kinds are only warnings, because dead-letter queues often have no consumer. */
+/** The advice for each serious problem. Others, such as a queue without consumers, are only warnings. */
 const REMEDIES: Readonly<Partial<Record<Problem['kind'], string>>> = {
   queuesDown: 'check the disk and the log of the broker, and start the replicas that can repair its store',
   blockedPublishers: 'free disk space, or consume or purge large queues: ternmq queue list --sort bytes',

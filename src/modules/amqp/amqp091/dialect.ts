@@ -2,9 +2,7 @@ import type { Dialect } from '../../../protocol/model/dialect.ts'
 import { replicasWithoutPort } from '../../../protocol/model/port-checks.ts'
 import { AMQP_ADDRESS_INFO, AMQP_MARKS_INFO, AMQP_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
 
-/**
- * Starts the probe of `ternmq doctor`: the protocol header and an unfinished heartbeat frame, which causes no error.
- */
+/** The first bytes of a `ternmq doctor` probe: the protocol header and a harmless, incomplete heartbeat frame. */
 export const PROBE_PREFIX: Buffer = Buffer.from('AMQP\0\0\x09\x01\x08\0\0\0\0\0\x08', 'latin1')
 
 export const amqpDialect: Dialect = {

@@ -36,7 +36,7 @@ export function* listedClients(sessions: Iterable<OpenSession>): Iterable<Listed
   }
 }
 
-/** Truncates a client's text, because the list of all clients must fit into one frame. */
+/** Truncates a client-supplied property, because the admin list of all clients must fit into one frame. */
 function truncatedText(value: Value | undefined): string {
   return typeof value === 'string' ? value.slice(0, 255) : ''
 }

@@ -171,7 +171,7 @@ describe('what AMQP 1.0 does not support', () => {
   })
 
   it('is logged otherwise', async (t) => {
-    const note = t.mock.method(IgnoredRequestLog.prototype, 'note')
+    const note = t.mock.method(IgnoredRequestLog.prototype, 'logOnce')
     const amqp = await TestAmqp10.open(t)
     const client = await amqp.connect()
     client.write(filtering(1, 'example:unknown:string'), transfer(0, annotated('x-cc', ['k'])))

@@ -83,7 +83,7 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
       )
   }
 
-  /** Flushes early if memory is low. Otherwise a fan-out's buffers would make the budget close subscribers. */
+  /** Schedules a flush, or flushes now if memory is low, so that a large fan-out does not exceed the budget. */
   override markDirty(): void {
     super.markDirty()
     this.sendIfNearlyFull()
@@ -110,7 +110,7 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     return this.isHeldBack ? undefined : super.requestBeganMs
   }
 
-  /** Handles no further frame until the work has ended. Its error goes to `fail`. */
+  /** Pauses frame handling until `work` has ended. If `work` rejects, the connection fails. */
   hold(work: Promise<unknown>): void {
     void this.exclusive(work.catch((error) => this.fail(error)))
   }

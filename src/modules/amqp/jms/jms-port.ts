@@ -11,7 +11,7 @@ export interface JmsPort {
   readonly name: string
   readonly title: string
   readonly addressSetting: string
-  /** Starts the probe of `ternmq doctor`: a frame that is still incomplete after the probe's marker. */
+  /** The first bytes of a `ternmq doctor` probe: a frame that stays incomplete after the probe's mark. */
   readonly probePrefix: Buffer
 }
 

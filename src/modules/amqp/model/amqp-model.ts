@@ -6,11 +6,11 @@ import type { DrainFeature } from '../../../cluster/drain/drain-feature.ts'
 import { listSentence } from '../../../cluster/drain/sentences.ts'
 import type { UpgradeRequest } from '../../../protocol/body/upgrade-obstacles.ts'
 import { VhostDirectory } from './directory/vhost-directory.ts'
-import { JMS, JmsState } from './jms/jms-state.ts'
+import { JMS_FEATURE, JmsState } from './jms/jms-state.ts'
 import { findingRuleChanges } from './rule-changes.ts'
 import { VirtualHosts } from './virtual-hosts.ts'
 
-/** How an upgrade check waits for a starting broker to load its queues. The command times out after 3 s. */
+/** The polling for a starting broker's queues in an upgrade check. It must end before the command's 3 s timeout. */
 const LOAD_POLLING = { pauseMs: 50, countMax: 40 } as const
 
 /** A broker's virtual hosts, with their exchanges and bindings, and the JMS state. The queue engine has the queues. */
@@ -30,7 +30,7 @@ export class AmqpModel implements DrainFeature, UpgradeFeature {
       engine,
       memory,
       random: host.random.fork('hosts'),
-      useJms: () => store.features.use(JMS),
+      useJms: () => store.features.use(JMS_FEATURE),
       useQueueRules: () => store.features.use(QUEUE_RULES),
     })
     this.jms = new JmsState(engine, store.features)

@@ -79,9 +79,7 @@ function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: 
   return true
 }
 
-/**
- * Whether a dead letter would return to a subscription where it died. Wildcards can cause that, and an endless loop.
- */
+/** Whether a dead letter would return to a JMS subscription that has already dead-lettered it, and so loop forever. */
 function returnsToSubscription(host: VirtualHost, from: Queue, to: Queue, route: RouteFinder): boolean {
   if (!host.queues.rulesOf(from).jms.isSubscription || !host.queues.rulesOf(to).jms.isSubscription)
     return false

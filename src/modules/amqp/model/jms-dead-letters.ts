@@ -27,7 +27,7 @@ export function deadLetterQueueFor(
   if (rule === undefined || reason === 'overflow') return undefined
   if (reason === 'expired' && !isForAllDeaths && !isSentByJms(host, message)) return undefined
   const format = formats.of(message.format)
-  // A rejection can mean expiry: Qpid JMS rejects messages that expire in its buffer, by the sender's clock.
+  // A rejected message with a TTL may have expired, because Qpid JMS rejects those that expire in its buffer.
   const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)
   if (mayHaveExpired && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
     return undefined
@@ -56,7 +56,7 @@ export function originHeadersOf(
   message: QueueMessage,
   { cause, reason }: DeadLetterInfo,
 ): Record<string, HeaderValue> {
-  // Name a virtual topic's queue rather than the topic, so that a retry does not reach the other queues again.
+  // Name the queue, not its virtual topic, so that a resent dead letter does not reach the other queues again.
   const address = host.queues.rulesOf(queue).jms.isSubscription ? message.key : queue.name
   return Object.fromEntries([
     ['dlqDeliveryFailureCause', cause ?? CAUSES[reason]],

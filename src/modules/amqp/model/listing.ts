@@ -3,7 +3,7 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import type { ChannelFacts, ConnectionFacts, ConsumerFacts, VhostConnection } from './types/clients.ts'
 
 /** This many items are sorted without a pause. */
-const RUN_LENGTH = 2048
+const SORT_RUN_LENGTH = 2048
 
 export interface PageQuery<Item> {
   /** Returns an item's sort key. Items with equal keys keep their order. */
@@ -34,7 +34,7 @@ export async function pageOf<Item>(
   items: Iterable<Item | undefined>,
   query: PageQuery<Item>,
 ): Promise<Page<Item>> {
-  const slices = new WorkSlices(clock, 16 * RUN_LENGTH)
+  const slices = new WorkSlices(clock, 16 * SORT_RUN_LENGTH)
   const end = query.skip + query.countMax
   const sign = query.isReversed ? -1 : 1
   const compare = (a: Keyed<Item>, b: Keyed<Item>): number =>
@@ -47,7 +47,7 @@ export async function pageOf<Item>(
       matchCount++
       kept.push({ key: query.keyOf(item), item })
     }
-    if (kept.length >= Math.max(RUN_LENGTH, 2 * end))
+    if (kept.length >= Math.max(SORT_RUN_LENGTH, 2 * end))
       kept = (await sorted(kept, compare, slices)).slice(0, end)
     if (slices.isDue()) await slices.pause()
   }
@@ -61,8 +61,8 @@ async function sorted<Item extends object>(
   compare: (a: Item, b: Item) => number,
   slices: WorkSlices,
 ): Promise<Item[]> {
-  if (slices.isDue(RUN_LENGTH)) await slices.pause()
-  if (items.length <= RUN_LENGTH) return items.sort(compare)
+  if (slices.isDue(SORT_RUN_LENGTH)) await slices.pause()
+  if (items.length <= SORT_RUN_LENGTH) return items.sort(compare)
   const left = await sorted(items.slice(0, items.length >> 1), compare, slices)
   const right = await sorted(items.slice(left.length), compare, slices)
   for (let [at, leftAt] = [0, 0]; ; at++) {
@@ -71,7 +71,7 @@ async function sorted<Item extends object>(
     const next = a && (!b || compare(a, b) <= 0) ? left[leftAt++] : b
     if (!next) return items
     items[at] = next
-    if (at % RUN_LENGTH === 0 && slices.isDue(RUN_LENGTH)) await slices.pause()
+    if (at % SORT_RUN_LENGTH === 0 && slices.isDue(SORT_RUN_LENGTH)) await slices.pause()
   }
 }
 

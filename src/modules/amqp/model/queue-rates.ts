@@ -6,7 +6,7 @@ import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
 /** The sampling interval for message rates, as in RabbitMQ. */
 const INTERVAL_MS = 5000
 
-/** The most queues whose rates are measured, to bound memory and time. Explicit requests can double it. */
+/** The most queues whose rates are measured. Queues that a request asks for may raise the count to twice this. */
 const WATCHED_MAX = 10_000
 
 /** Messages per second in the last complete interval. */
@@ -72,7 +72,7 @@ export class QueueRates {
     this.#meters.set(queue, new Meter(this.#parts.countsOf(queue)))
     if (this.#total) return
     this.#total = new Meter(this.#parts.totals())
-    this.#arm()
+    this.#scheduleSample()
   }
 
   forget(queue: Queue): void {
@@ -85,7 +85,7 @@ export class QueueRates {
     this.#total = undefined
   }
 
-  #arm(): void {
+  #scheduleSample(): void {
     const { clock, scope } = this.#parts
     const startMs = clock.monoMs()
     this.#timer = scope.after(INTERVAL_MS, () => this.#sample((clock.monoMs() - startMs) / 1000))
@@ -97,7 +97,7 @@ export class QueueRates {
       const hasWork = status.unacked > 0 || (status.consumers > 0 && status.ready > 0)
       if (!meter.sample(status, seconds) && !hasWork) this.#meters.delete(queue)
     }
-    if (this.#total?.sample(this.#parts.totals(), seconds) || this.#meters.size > 0) this.#arm()
+    if (this.#total?.sample(this.#parts.totals(), seconds) || this.#meters.size > 0) this.#scheduleSample()
     else this.clear()
   }
 }

@@ -18,17 +18,17 @@ import type { VhostState } from './vhost-state.ts'
 
 const NO_MESSAGE = new QueueMessage()
 
-/** The number of the last routing pass that reached each exchange. Alternate exchanges have no binding to store it. */
-const exchangeVisits = new WeakMap<ExchangeDefinition, number>()
+/** The last routing pass that reached each exchange, so that a message passes an exchange only once. */
+const lastPassByExchange = new WeakMap<ExchangeDefinition, number>()
 
-/** Who routes a message. `extension` is not offered it again at the first exchange. `permitted`: see `wasPermitted`. */
+/** Who routes a message. `extension`: the `VhostExtension`. `permitted`: a due send that may write to its topic. */
 export type Sender = 'publisher' | 'queue' | 'extension' | 'permitted'
 
 export type BindingFilter = (binding: Binding) => boolean
 
 /** Finds a message's destinations, each only once. It can be reused after `clear`. */
 export class RouteFinder implements Route, RoutingPass {
-  static #visits = 0
+  static #passCount = 0
   readonly host: string
   readonly queues: Queue[] = []
   readonly streams: Queue[] = []
@@ -40,10 +40,10 @@ export class RouteFinder implements Route, RoutingPass {
   isAtomic = false
   outcome = 0
   readonly #state: VhostState
-  readonly #pending: ExchangeDefinition[] = []
-  #first: ExchangeDefinition | undefined
+  readonly #pendingExchanges: ExchangeDefinition[] = []
+  #firstExchange: ExchangeDefinition | undefined
   #accepts: BindingFilter | undefined
-  #visit = 0
+  #passNumber = 0
   #matchCount = 0
   #headers: Table | undefined
   #jmsHead: JmsHead | undefined
@@ -85,12 +85,13 @@ export class RouteFinder implements Route, RoutingPass {
     this.isDelayed = this.hasPublisher && message.delayMs > 0
     this.isAtomic = !this.hasPublisher
     if (exchange.name !== '') {
-      this.#visit = ++RouteFinder.#visits
-      this.#first = exchange
+      this.#passNumber = ++RouteFinder.#passCount
+      this.#firstExchange = exchange
       this.#accepts = accepts
       this.#routeAtExchange(exchange, sender !== 'extension')
       this.#accepts = undefined
-      for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#routeAtExchange(next, true)
+      for (let next = this.#pendingExchanges.pop(); next; next = this.#pendingExchanges.pop())
+        this.#routeAtExchange(next, true)
     } else if (message.moreKeys.length === 0 && !isTempTopicKey(message.key)) this.#addQueue(message.key)
     else this.#addQueuesByName(new Set(message.moreKeys).add(message.key))
     if (this.isDelayed) {
@@ -125,7 +126,7 @@ export class RouteFinder implements Route, RoutingPass {
     shareStoredBody(this.message, this.#plain)
   }
 
-  /** Drops the decoded headers and body, which are much larger than their bytes. A transaction keeps its routes. */
+  /** Frees the decoded headers and body, which are large, because a transaction keeps this route until its commit. */
   forgetDecoded(): void {
     this.#headers = undefined
     this.#jmsHead = undefined
@@ -136,13 +137,13 @@ export class RouteFinder implements Route, RoutingPass {
     clearList(this.queues)
     clearList(this.streams)
     clearList(this.claims)
-    clearList(this.#pending)
+    clearList(this.#pendingExchanges)
     this.message = NO_MESSAGE
     this.outcome = 0
     this.forgetDecoded()
   }
 
-  /** Routes keys of the default exchange. AMQP 0-9-1 clients also send replies for temporary topics there. */
+  /** Routes at the default exchange, where each key names a queue or a JMS temporary topic. */
   #addQueuesByName(names: Set<string>): void {
     for (const name of names) {
       if (!isTempTopicKey(name)) this.#addQueue(name)
@@ -174,17 +175,22 @@ export class RouteFinder implements Route, RoutingPass {
     if (destination.isDeleted || this.#accepts?.(bindingOf(link)) === false || link.filter?.(this) === false)
       return
     this.#matchCount++
-    if (destination.visit === this.#visit) return
-    destination.visit = this.#visit
+    if (destination.visit === this.#passNumber) return
+    destination.visit = this.#passNumber
     if (destination.kind === 'queue') this.#addQueue(destination.name)
     else this.#addExchange(destination.name)
   }
 
   #addExchange(name: string): void {
     const exchange = this.#state.exchanges.get(name)
-    if (!exchange || exchange === this.#first || exchangeVisits.get(exchange) === this.#visit) return
-    exchangeVisits.set(exchange, this.#visit)
-    this.#pending.push(exchange)
+    if (
+      !exchange ||
+      exchange === this.#firstExchange ||
+      lastPassByExchange.get(exchange) === this.#passNumber
+    )
+      return
+    lastPassByExchange.set(exchange, this.#passNumber)
+    this.#pendingExchanges.push(exchange)
   }
 
   #addQueue(name: string): void {

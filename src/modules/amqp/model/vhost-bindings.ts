@@ -48,7 +48,7 @@ export class VhostBindings {
     return this.#state.parts.extension()?.prepareBinding(this.#state.name, binding)
   }
 
-  /** @returns whether it is new */
+  /** Adds a binding. @returns whether it is new */
   add(binding: Binding, actor: Actor): boolean {
     const row = checkedRow(binding)
     const source = this.#exchanges.get(binding.source)
@@ -71,7 +71,7 @@ export class VhostBindings {
     this.#admit(binding, actor)
   }
 
-  /** @returns whether it existed */
+  /** Removes a binding. @returns whether it existed */
   remove(binding: Binding, actor: Actor): boolean {
     const row = checkedRow(binding)
     if (binding.kind === 'queue' && this.#queues.find(binding.destination))

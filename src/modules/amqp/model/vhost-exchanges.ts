@@ -43,14 +43,14 @@ export class VhostExchanges {
     return this.#state.rules.policiesOf(exchange)
   }
 
-  /** @returns whether it is new */
+  /** Declares an exchange. @returns whether it is new */
   declare(given: ExchangeDefinition, user?: string): boolean {
     const { isAutoDelete, isDurable, isInternal, name, type } = given
     const { extension, log } = this.#state.parts
     if (type === DELAYED_TYPE && !extension()) throw invalidRequest(`unknown exchange type '${type}'`)
     const routing = routingOf(given)
     refuseDefaultExchange(name)
-    this.#removeIfEnding(name)
+    this.#finishAutoDelete(name)
     const current = this.find(name)
     if (current) {
       checkEquivalent(this.#titleOf(name), COMPARED_FIELDS, {
@@ -100,7 +100,7 @@ export class VhostExchanges {
   }
 
   /** Completes a pending auto-delete now, so that it cannot remove the exchange after a new declaration. */
-  #removeIfEnding(name: string): void {
+  #finishAutoDelete(name: string): void {
     const [exchange, { graph }] = [this.find(name), this.#state]
     if (exchange?.isAutoDelete && graph.source(name) && !graph.isBound(name))
       this.autoDeleteIfUnbound(this.#remove(exchange))

@@ -30,13 +30,13 @@ export class VhostPolicies {
     return this.#state.rules.lists[this.#kind].find(name)
   }
 
-  /** Returns the two top policies for a name if their priorities are equal. The first one applies. */
+  /** Returns the two best-matching policies for a name, if their priorities are equal. The first one applies. */
   tiedPolicies(target: PolicyTarget, name: string): string[] {
     const [first, second] = this.#state.rules.lists[this.#kind].matches(target, name)
     return first && second?.priority === first.priority ? [first.name, second.name] : []
   }
 
-  /** @returns whether it is new */
+  /** Creates or replaces a policy. @returns whether it is new */
   put({ name, pattern, applyTo, priority, definition }: Policy): boolean {
     const policy = { name, pattern, applyTo, priority, definition }
     checkPolicy(this.#kind, policy)
@@ -57,7 +57,7 @@ export class VhostPolicies {
     return !before
   }
 
-  /** @returns whether it existed */
+  /** Deletes a policy. @returns whether it existed */
   delete(name: string): boolean {
     if (!this.find(name)) return false
     this.#record(['-policy', this.#kind, name])
@@ -66,7 +66,7 @@ export class VhostPolicies {
 
   #record(change: Change, definition: Table = NO_FIELDS): void {
     const { name, parts, rules } = this.#state
-    // Any policy change can activate or override a policy with a message TTL.
+    // Existing messages keep their current TTL, which any policy change could otherwise alter.
     if ('message-ttl' in definition || rules.hasKey('message-ttl')) parts.engine.keepTtls(name)
     this.#state.record(change)
     this.#changed()

@@ -14,7 +14,7 @@ import type { VhostState } from './vhost-state.ts'
 /** The size limit of a transaction, which the queue engine stores at once. The last message may exceed it. */
 export const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024
 
-/** Routes and stores messages. Returns the flags of `outcome.ts`, and passes on the queue engine's errors. */
+/** Routes and stores published messages. Methods return publish outcome flags, and throw the queue engine's errors. */
 export class VhostPublisher {
   readonly #state: VhostState
   readonly #exchanges: VhostExchanges
@@ -62,7 +62,7 @@ export class VhostPublisher {
     return route
   }
 
-  /** Like `route`, for a delayed message that is now due. Returns undefined if its exchange was deleted. */
+  /** Finds the destinations of a delayed message that is now due. Undefined if its exchange was deleted. */
   routeDue(message: QueueMessage, wasPermitted: boolean): RouteFinder | undefined {
     const exchange = this.#exchanges.find(message.exchange)
     return (
@@ -100,16 +100,19 @@ export class VhostPublisher {
 
   /** Stores a routed message. @param queues the subset of the route's queues that get it */
   store(route: RouteFinder, actor: Actor, queues = route.queues): number {
-    return this.storeChecked(this.#checked(route, actor), queues)
+    return this.storeChecked(this.#checkRoute(route, actor), queues)
   }
 
   /** Routes and checks like `forward`, but stores nothing. `storeChecked` must follow synchronously. */
   checkForward(exchangeName: string, message: QueueMessage, accepts: BindingFilter): RouteFinder {
     const exchange = this.#exchanges.get(exchangeName)
-    return this.#checked(new RouteFinder(this.#state).find(exchange, message, 'extension', accepts), OPERATOR)
+    return this.#checkRoute(
+      new RouteFinder(this.#state).find(exchange, message, 'extension', accepts),
+      OPERATOR,
+    )
   }
 
-  /** Stores a checked route. Only the message's first record can be refused: see `QueueEngine.shareBody`. */
+  /** Stores a message whose route has passed the checks. Only its first write can fail as busy. */
   storeChecked(route: RouteFinder, queues = route.queues): number {
     const mayHaveTwoBodies = route.needsExtension && route.message.format !== DEFAULT_FORMAT
     return mayHaveTwoBodies ? this.#storeTogether(route, queues) : this.#storeEach(route, queues)
@@ -124,12 +127,13 @@ export class VhostPublisher {
   #storeEach(route: RouteFinder, queues: readonly Queue[]): number {
     const { parts } = this.#state
     const extension = route.needsExtension ? parts.extension() : undefined
-    const isTaken = extension && route.isAtomic ? this.#putOrUndo(route, queues) : this.#put(route, queues)
+    const isTaken =
+      extension && route.isAtomic ? this.#enqueueOrUndo(route, queues) : this.#enqueue(route, queues)
     extension?.deliver(route)
     return isTaken ? route.outcome : route.outcome | REFUSED
   }
 
-  #put(route: RouteFinder, queues: readonly Queue[]): boolean {
+  #enqueue(route: RouteFinder, queues: readonly Queue[]): boolean {
     const { engine, extension } = this.#state.parts
     if (route.needsExtension) extension()?.store(route)
     route.shareBodies()
@@ -138,8 +142,8 @@ export class VhostPublisher {
     return isTaken
   }
 
-  #putOrUndo(route: RouteFinder, queues: readonly Queue[]): boolean {
-    return this.#undoOnError(() => this.#put(route, queues))
+  #enqueueOrUndo(route: RouteFinder, queues: readonly Queue[]): boolean {
+    return this.#undoOnError(() => this.#enqueue(route, queues))
   }
 
   /** Runs `store`. If it throws, undoes its writes to topics, streams and timers. */
@@ -163,7 +167,7 @@ export class VhostPublisher {
           'messageIllegal',
           `without compression, the transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`,
         )
-      const { isDelayed, message, needsExtension } = this.#checked(route, actor)
+      const { isDelayed, message, needsExtension } = this.#checkRoute(route, actor)
       const stored = needsExtension && !isDelayed ? route.plain : message
       isInflated ||= stored.bodyBytes > message.bodyBytes
       bytes += Math.max(stored.bodyBytes, message.bodyBytes)
@@ -185,7 +189,7 @@ export class VhostPublisher {
     return this.storeChecked(route)
   }
 
-  #checked(route: RouteFinder, actor: Actor): RouteFinder {
+  #checkRoute(route: RouteFinder, actor: Actor): RouteFinder {
     if (route.needsExtension) this.#state.parts.extension()?.check(route, actor)
     return route
   }
@@ -200,7 +204,7 @@ export class VhostPublisher {
   ): number {
     const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
     try {
-      this.#checked(finder.find(exchange, message, sender, accepts), actor)
+      this.#checkRoute(finder.find(exchange, message, sender, accepts), actor)
       const outcome = isWhole ? this.#storeAtomically(finder) : this.storeChecked(finder)
       if (sender === 'publisher') this.#state.parts.traffic.countPublish(exchange, finder)
       return outcome

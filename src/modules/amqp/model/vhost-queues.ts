@@ -48,9 +48,7 @@ export class VhostQueues {
     return this.#engine.countOf(this.#state.name)
   }
 
-  /**
-   * The type of queues that JMS and STOMP clients create. Never a stream, and always classic at 0.12.0's feature level.
-   */
+  /** The type of the queues that JMS and STOMP clients create: never a stream, and classic at old feature levels. */
   get jmsType(): QueueType {
     return this.#engine.allowsNewRules && this.#state.settings.defaultQueueType === 'quorum'
       ? 'quorum'

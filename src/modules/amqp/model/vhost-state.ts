@@ -57,7 +57,7 @@ export interface VhostParts {
   emptied(host: string, exchange: string): void
   /** Called before a JMS setting is stored. @throws MqError if the feature level is too low */
   useJms(): void
-  /** Like `useJms`, for a queue setting that version 0.12.0 would ignore or misread. */
+  /** Called before storing a queue setting that needs the feature `queue-rules`. Throws if the level is too low. */
   useQueueRules(): void
   extension(): VhostExtension | undefined
   /** Adds a change to the journal, and applies it. */
@@ -70,7 +70,7 @@ export class VhostState {
   readonly parts: VhostParts
   readonly graph: BindingGraph
   readonly rules: PolicyResolver
-  /** Copies the built-in exchanges, because message counters are keyed by the exchange object. */
+  /** The exchanges by name. The built-in ones are copied, because message counters are keyed by the object. */
   readonly #exchanges = new Map(BUILT_IN_EXCHANGES.map((exchange) => [exchange.name, { ...exchange }]))
   readonly exchanges: ReadonlyMap<string, ExchangeDefinition> = this.#exchanges
   settings = DEFAULT_SETTINGS
@@ -78,7 +78,7 @@ export class VhostState {
   id = ''
   /** Set when this state is obsolete: the virtual host was deleted, or the queue engine has reloaded. */
   isObsolete = false
-  #bytes = 0
+  #memoryBytes = 0
 
   constructor(name: string, parts: VhostParts) {
     this.name = name
@@ -92,7 +92,7 @@ export class VhostState {
       emptied: (source) => this.isObsolete || parts.emptied(name, source),
       inBackground: (steps) => void parts.jobs.run(steps),
     })
-    this.#count(VHOST_BYTES)
+    this.#addMemoryBytes(VHOST_BYTES)
   }
 
   /** Whether the virtual host has only the default settings and built-in exchanges. */
@@ -134,15 +134,17 @@ export class VhostState {
         break
       case '-host':
         void this.parts.jobs.run(forEachInSteps(graph.all(), (link) => graph.remove([link])))
-        this.#count(-this.#bytes)
+        this.#addMemoryBytes(-this.#memoryBytes)
         this.isObsolete = true
         break
       case '+exchange':
-        this.#count(exchangeBytesOf(change[1]) - exchangeBytesOf(this.#exchanges.get(change[1].name)))
+        this.#addMemoryBytes(
+          exchangeBytesOf(change[1]) - exchangeBytesOf(this.#exchanges.get(change[1].name)),
+        )
         this.#exchanges.set(change[1].name, change[1])
         break
       case '-exchange':
-        this.#count(-exchangeBytesOf(this.#exchanges.get(change[1])))
+        this.#addMemoryBytes(-exchangeBytesOf(this.#exchanges.get(change[1])))
         this.#exchanges.delete(change[1])
         // Call `removeTo` first: it must count the same bindings as `sourcesOf`, including self-bindings.
         graph.removeTo('exchange', change[1])
@@ -186,13 +188,13 @@ export class VhostState {
 
   #setPolicy(kind: PolicyKind, name: string, policy: Policy | undefined): void {
     const list = this.rules.lists[kind]
-    this.#count(policyBytesOf(policy) - policyBytesOf(list.find(name)))
+    this.#addMemoryBytes(policyBytesOf(policy) - policyBytesOf(list.find(name)))
     if (policy) list.put(policy)
     else list.delete(name)
   }
 
-  #count(bytes: number): void {
-    this.#bytes += bytes
+  #addMemoryBytes(bytes: number): void {
+    this.#memoryBytes += bytes
     this.parts.bytes.definitions += bytes
   }
 }

@@ -18,12 +18,12 @@ class PublishCounts {
 export class VhostTraffic extends PublishCounts {
   /** Messages without a destination, whether they were dropped or returned. */
   unroutable = 0
-  /** This and the following counters cover only AMQP 0-9-1. */
+  /** The number of returned messages. This and the following counters cover only AMQP 0-9-1. */
   returned = 0
   confirmsAsked = 0
   confirmed = 0
-  got = 0
-  gotWithoutAck = 0
+  basicGetsWithAck = 0
+  basicGetsWithoutAck = 0
   emptyGets = 0
   pushedWithoutAck = 0
   channelsOpened = 0
@@ -43,8 +43,8 @@ export class VhostTraffic extends PublishCounts {
 
   /** Returns the delivery and ack counts of manual-ack consumers, derived from the queue engine's totals. */
   manualAckCounts({ acked, delivered }: QueueTotals): { pushed: number; acked: number } {
-    const automatic = this.gotWithoutAck + this.pushedWithoutAck
-    return { pushed: delivered - automatic - this.got, acked: acked - automatic }
+    const automatic = this.basicGetsWithoutAck + this.pushedWithoutAck
+    return { pushed: delivered - automatic - this.basicGetsWithAck, acked: acked - automatic }
   }
 
   /** Returns an exchange's publish counters, or undefined before its first message. */
@@ -52,7 +52,7 @@ export class VhostTraffic extends PublishCounts {
     return this.#byExchange.get(exchange)
   }
 
-  /** Counts a `basic.return`. A direct reply does not count as unroutable, so it is skipped here too. */
+  /** Counts a `basic.return`, except for a direct reply, which never counts as unroutable. */
   countReturn(message: QueueMessage): void {
     if (!isReply(message)) this.returned++
   }

@@ -197,7 +197,7 @@ export class VirtualHosts {
     return this.#ensure(queue.shape.space)
   }
 
-  /** Returns a virtual host, and creates it if missing. Its own record may come after its items, or be lost. */
+  /** Returns a virtual host, and creates it if missing, because the journal can have its items first, or only those. */
   #ensure(name: string): VirtualHost {
     const known = this.#vhosts.get(name)
     if (known) return known
@@ -246,7 +246,7 @@ export class VirtualHosts {
     for (const host of this.#vhosts.values()) {
       for (const { isDurable, name } of host.exchanges.all())
         if (!isDurable && !isElected) host.exchanges.delete(name)
-      // The previous leader may have stopped in the middle of a policy change.
+      // Reconfigure the streams, because the previous leader may have stopped during a policy change.
       this.#configureStreams(host)
     }
   }

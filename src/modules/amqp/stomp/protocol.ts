@@ -22,7 +22,7 @@ export const stomp: Protocol<typeof stompSettings> = {
     usual: { port: 61_613, holders: 'another TernMQ, ActiveMQ or RabbitMQ' },
     readsTls: true,
     isLazy: true,
-    // Further ports count downwards, because OpenWire's usual port is only three higher.
+    // Later brokers get lower STOMP ports, because OpenWire's usual port is only three above STOMP's.
     countsDown: true,
   },
   dialect: dialectOf(port),

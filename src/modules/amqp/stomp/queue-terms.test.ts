@@ -81,7 +81,7 @@ describe("RabbitMQ's queue headers", () => {
 describe('a STOMP header without an effect', () => {
   it('is logged, unlike those that apply', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { mock } = t.mock.method(IgnoredRequestLog.prototype, 'note')
+    const { mock } = t.mock.method(IgnoredRequestLog.prototype, 'logOnce')
     const used = {
       'activemq.prefetchSize': 1,
       'x-priority': 1,

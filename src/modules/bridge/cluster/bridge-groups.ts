@@ -16,7 +16,7 @@ import { bridgeModel, type TopicBridge } from '../model/topic-bridge.ts'
 import { CatalogueDirectory } from './catalogue-directory.ts'
 import { OutsideQueues } from './outside-queues.ts'
 
-const FEEDS: RemainsKind = {
+const UNCOPIED_FEED_RECORDS: RemainsKind = {
   what: 'messages that bindings or sessions have not copied',
   advice: 'The topic must be readable',
 }
@@ -51,7 +51,8 @@ class BridgeCluster implements PlacementFeature, GroupFeature, DrainFeature {
 
   remains(search: RemainsSearch): string[] {
     if (!this.#groups) return []
-    for (const feed of search.feeds) search.count(FEEDS, this.#groups.source.lagOf(feed), feed.name)
+    for (const feed of search.feeds)
+      search.count(UNCOPIED_FEED_RECORDS, this.#groups.source.lagOf(feed), feed.name)
     for (const { count, target } of this.#groups.outboxes.all) search.count(OUTBOXES, count, target.topic)
     return []
   }

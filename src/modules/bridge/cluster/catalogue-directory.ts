@@ -23,8 +23,8 @@ export class CatalogueDirectory implements TopicDirectory {
     return this.#broker.catalogue.isJoined
   }
 
-  /** Groups that dispute the default virtual host each have their own version of it, and their own MQTT sessions. */
-  get haveAudiences(): boolean {
+  /** If groups dispute the default virtual host, each has its own version, with its own bindings and MQTT sessions. */
+  get mayHaveSubscribers(): boolean {
     return this.#broker.catalogue.get(DISPUTES, DEFAULT_VHOST_DISPUTE) !== undefined
   }
 

@@ -6,7 +6,7 @@ import type { PlacementCache } from '../../../cluster/placements.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
 import { bridgeModel } from '../model/topic-bridge.ts'
-import type { TopicSpread } from '../model/types/bridge-parts.ts'
+import type { RemoteQueueLookup } from '../model/types/bridge-parts.ts'
 
 /** How long a client waits for the NameServers. After that, their previous result is used. */
 const WAIT_MS_MAX = 1000
@@ -17,27 +17,27 @@ const CHECK_INTERVAL_MS = 10_000
 /** How long a topic's cached route is valid for new subscribers. */
 const ROUTE_MS_MAX = 2000
 
-const REFUSED_MAX = 100
+const REFUSED_TOPICS_MAX = 100
 
 /**
  * Finds topics that have queues on brokers outside this broker's catalogue, and reports their subscribers. The bridge
  * cannot read those queues.
  */
-export class OutsideQueues implements TopicSpread {
+export class OutsideQueues implements RemoteQueueLookup {
   readonly #broker: Broker
   readonly #placements: PlacementCache
   /** The brokers outside the catalogue. While there are none, no topic is looked up. */
   #outsiders: readonly string[] = []
-  /** The outside brokers in this cluster. A topic that only another cluster has is not taken to match a filter. */
+  /** The brokers outside the catalogue that have this cluster's name. Other clusters' topics match no filter. */
   #outsidersInCluster: readonly string[] = []
   #topics: ReadonlySet<string> = new Set()
   #listedMs = Number.NEGATIVE_INFINITY
-  #listing: Promise<void> | undefined
+  #listRefresh: Promise<void> | undefined
   /** The route lookups that are running, or have just finished. */
   readonly #lookUps = new Map<string, Promise<void> | undefined>()
-  readonly #refused = new Map<string, true>()
-  /** The partly readable topics that already had subscribers when they got outside queues. */
-  #subscribed: ReadonlySet<string> = new Set()
+  readonly #refusedTopics = new Map<string, true>()
+  /** The topics that already had subscribers when they got queues outside the catalogue. */
+  #subscribedTopics: ReadonlySet<string> = new Set()
 
   constructor(broker: Broker, placements: PlacementCache) {
     this.#broker = broker
@@ -56,7 +56,7 @@ export class OutsideQueues implements TopicSpread {
   prepare(name: string): Promise<void> | undefined {
     const { host, scope } = this.#broker
     if (host.clock.monoMs() - this.#listedMs > 2 * CHECK_INTERVAL_MS)
-      return this.#list().then(() => this.prepare(name))
+      return this.#refreshLists().then(() => this.prepare(name))
     if (!this.#mayBeOutside(name)) return undefined
     if (!this.#lookUps.has(name)) {
       const ended = (): void => {
@@ -73,14 +73,14 @@ export class OutsideQueues implements TopicSpread {
   }
 
   get partlyRead(): string[] {
-    return [...new Set([...this.#subscribed, ...this.#refused.keys()])].filter((name) =>
+    return [...new Set([...this.#subscribedTopics, ...this.#refusedTopics.keys()])].filter((name) =>
       this.isPartlyRead(name),
     )
   }
 
   refuse(topic: string): string {
     const reason = this.#problemOf(topic)
-    setNewest(this.#refused, topic, true, REFUSED_MAX)
+    setNewest(this.#refusedTopics, topic, true, REFUSED_TOPICS_MAX)
     this.#broker
       .feature(bridgeModel)
       .access.parts.log.warn({ topic, reason }, 'refused a subscriber that would miss messages')
@@ -117,7 +117,7 @@ export class OutsideQueues implements TopicSpread {
     const bridge = this.#broker.feature(bridgeModel)
     const { sessions } = this.#broker.feature(mqttModel)
     const hasAudience = queues.isServing && (bridge.exchange.hasBindings || sessions.counts.subscriptions > 0)
-    if (hasAudience) await this.#list()
+    if (hasAudience) await this.#refreshLists()
     // Add the local topics, because a NameServer can refuse to list its topics.
     const names =
       hasAudience && this.#outsiders.length > 0
@@ -125,19 +125,19 @@ export class OutsideQueues implements TopicSpread {
         : []
     const wanted = [...new Set(names)].filter((name) => bridge.topicFeeds.isWanted(name))
     for (const name of wanted) await this.prepare(name)
-    const added = wanted.filter((name) => this.isPartlyRead(name) && !this.#subscribed.has(name))
-    this.#subscribed = new Set(wanted.filter((name) => this.isPartlyRead(name)))
+    const added = wanted.filter((name) => this.isPartlyRead(name) && !this.#subscribedTopics.has(name))
+    this.#subscribedTopics = new Set(wanted.filter((name) => this.isPartlyRead(name)))
     if (added.length === 0) return
     const reasons = added.slice(0, 5).map((topic) => this.#problemOf(topic))
     bridge.access.parts.log.warn(
       { topics: added.join(' '), reasons },
       'subscribers miss messages of these topics',
     )
-    // Only disconnect. The subscriptions stay, because their sessions and queues can have messages.
+    // Disconnect the MQTT subscribers but keep their subscriptions, because their sessions can hold messages.
     sessions.disconnectSubscribers(new Set(added))
   }
 
-  #list(): Promise<void> {
+  #refreshLists(): Promise<void> {
     const load = async (): Promise<void> => {
       const all = (await this.#placements.brokers()).filter(({ brokerName }) => this.#isOutside(brokerName))
       const { brokerClusterName } = this.#broker.settings
@@ -147,11 +147,11 @@ export class OutsideQueues implements TopicSpread {
       )
       this.#topics = new Set(this.#outsidersInCluster.length > 0 ? await this.#placements.topicNames() : [])
     }
-    this.#listing ??= this.#withTimeout(load()).then(() => {
+    this.#listRefresh ??= this.#withTimeout(load()).then(() => {
       this.#listedMs = this.#broker.host.clock.monoMs()
-      this.#listing = undefined
+      this.#listRefresh = undefined
     })
-    return this.#listing
+    return this.#listRefresh
   }
 
   #withTimeout(request: Promise<unknown>): Promise<unknown> {

@@ -68,7 +68,7 @@ class Pair {
     Object.assign(settings, { brokerName: side })
     const directory: TopicDirectory = {
       isJoined: true,
-      haveAudiences: true,
+      mayHaveSubscribers: true,
       names: () => ['orders'],
       find: (name) => (name === 'orders' ? this.#topics?.[side] : undefined),
       local: (name, id) => (id === this.#topics?.far.id ? topics.get(name) : undefined),

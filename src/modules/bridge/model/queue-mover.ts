@@ -6,7 +6,7 @@ import { invalidRequest, titleOf } from '../../amqp/model/types/vhost-error.ts'
 import type { TopicAccess } from './topics/topic-access.ts'
 import type { Destination } from './types/other-groups.ts'
 
-/** Limits for one `move` call, so that its request gets a response in time. */
+/** The most messages that one `move` call moves, so that its request gets a response in time. */
 const COUNT_MAX = 1024
 const WAIT_MS_MAX = 1000
 
@@ -21,12 +21,12 @@ export interface MoveResult {
 
 interface BatchProgress {
   moved: number
-  /** For each journal entry, whether the topic's durability demands were met. The engine forgets failed demands. */
+  /** Whether each journal entry met the topic's durability settings. Kept here, as the engine forgets failures. */
   readonly demands: Map<number, Promise<boolean>>
   error: unknown
 }
 
-/** Moves messages from queues into topics. The write is atomic with the ack, or at old feature levels precedes it. */
+/** Moves messages from queues into topics. At old feature levels, the write and the ack are not atomic. */
 export class QueueMover {
   readonly #access: TopicAccess
 

@@ -27,7 +27,7 @@ import { vhostSpaceHolders } from './vhost-space-holders.ts'
 export class TopicBridge implements VhostExtension, TimerFeature {
   readonly access: TopicAccess
   readonly topicFeeds: TopicFeeds
-  /** Feed positions by topic, and receipts by outbox, for `OtherGroups`. The journal loads before that code does. */
+  /** How far each topic was read at other groups. It is kept here, as the journal loads before `OtherGroups`. */
   readonly remotePositions: JournaledMap<RemotePosition>
   readonly receipts: JournaledMap<OutboxReceipt>
   readonly exchange: TopicExchange

@@ -29,8 +29,8 @@ export function clusterAccess({ broker }: GatewayParts, anyOf: readonly Action[]
 }
 
 /**
- * Each user may read the broker's defaults, and be an idempotent producer. In Kafka, Create allows any topic whatever its
- * own ACLs say, and ClusterAction is the right of brokers. No policy gives these, so only a caller without limits has them.
+ * Returns the bits of the cluster operations that a caller may do. All users get DescribeConfigs and IdempotentWrite.
+ * Only unrestricted callers get Create and ClusterAction, because no policy grants them.
  */
 export function clusterOperationsOf(parts: GatewayParts, caller: KafkaCaller): number {
   const granted = operationsIn(CLUSTER_OPERATIONS, (anyOf) => caller.mayDo(clusterAccess(parts, anyOf), true))

@@ -23,7 +23,7 @@ export class CallStats implements CallWatcher {
   readonly marks = new ProbeMarks()
   readonly #clock: Clock
   /** Maps each refused topic to the time of its last refusal, oldest first. */
-  readonly #refused = new Map<string, number>()
+  readonly #refusedTopicTimes = new Map<string, number>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -31,7 +31,9 @@ export class CallStats implements CallWatcher {
 
   get refusedTopics(): string[] {
     const nowMs = this.#clock.monoMs()
-    return [...this.#refused].filter(([, atMs]) => nowMs - atMs < REFUSED_MS_MAX).map(([topic]) => topic)
+    return [...this.#refusedTopicTimes]
+      .filter(([, atMs]) => nowMs - atMs < REFUSED_MS_MAX)
+      .map(([topic]) => topic)
   }
 
   began(api: AnyApi, clientId: string): void {
@@ -46,7 +48,7 @@ export class CallStats implements CallWatcher {
   }
 
   topicRefused(topic: string): void {
-    setNewest(this.#refused, topic, this.#clock.monoMs(), REFUSED_TOPICS_MAX)
+    setNewest(this.#refusedTopicTimes, topic, this.#clock.monoMs(), REFUSED_TOPICS_MAX)
   }
 
   #countsOf({ name }: AnyApi): Counts {

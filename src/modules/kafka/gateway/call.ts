@@ -14,7 +14,7 @@ export interface KafkaCaller {
   readonly clientId: string
   /** Whether the client's user has a permission. A refusal is logged, unless `isQuiet`. */
   mayDo(access: Access, isQuiet?: boolean): boolean
-  /** `mayDo` for a topic, by its Kafka name. */
+  /** Whether the client's user may do one of these actions on a topic, given by its Kafka name. */
   mayUseTopic(name: string, anyOf: readonly Action[], isQuiet?: boolean): boolean
 }
 

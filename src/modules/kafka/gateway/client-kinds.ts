@@ -18,14 +18,14 @@ export function languageOf(library: string): string {
   return LANGUAGES.find(([name]) => name.test(library))?.[1] ?? 'OTHER'
 }
 
-/** Whether a client uses librdkafka. Wrappers report their own name; Karafka names it only in its version. */
+/** Whether a client uses librdkafka. The version text is checked too, because Karafka names librdkafka only there. */
 export function isLibrdkafka({ software }: Pick<KafkaConnection, 'software'>): boolean {
   return /rdkafka|confluent/i.test(`${software.name} ${software.version}`)
 }
 
 /**
- * Whether a producer belongs to Kafka Streams, which uses this id suffix even if `client.id` is set. Streams replaces a
- * fenced producer, but can stop at the errors that make other clients abort.
+ * Whether a producer belongs to Kafka Streams, judged by the suffix that Streams always adds to its client id. Streams
+ * recovers from a fencing error, but can stop at errors that make other clients only abort.
  */
 export function isStreams({ clientId }: Pick<KafkaCaller, 'clientId'>): boolean {
   return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))

@@ -45,7 +45,7 @@ export class ClusterGateway extends KafkaGateway {
     const { peers } = this.#own.state
     let { number } = peers
     this.#unwatch = peers.watch(() => {
-      // The broker group's number changed, so connected clients hold the node ids of another cluster.
+      // Disconnect the clients if this group's number has changed, because their cached node ids are now wrong.
       if (peers.number !== number) this.disconnect()
       number = peers.number
     })

@@ -30,29 +30,29 @@ export function contentOf(message: StoredMessage): ClientMessageView | undefined
   const extraKey = extras.isKeyNull ? null : extras.key.subarray(extras.keyAt, extras.keyEnd)
   const all = [...message.properties].filter(([name]) => name !== EXTRAS && name !== HEADER_ORDER)
   const plain = all
-    .filter(([name]) => isHeader(name))
+    .filter(([name]) => isHeaderProperty(name))
     .map(([name, value]): Header => [name, Buffer.from(value)])
   return {
     key: keys === undefined ? extraKey : Buffer.from(keys),
     value: extras.isValueNull ? null : body.subarray(extras.valueAt),
     headers: mergedHeaders(plain, extras),
-    properties: all.filter(([name]) => !isHeader(name)),
+    properties: all.filter(([name]) => !isHeaderProperty(name)),
   }
 }
 
-export function isIndexed(key: Buffer): boolean {
+export function isKeyIndexed(key: Buffer): boolean {
   return isPlainKey(key, 0, key.length)
 }
 
 export function propertiesOfKey(key: Buffer): Record<string, string> {
-  if (isIndexed(key)) return { [PropertyName.KEYS]: key.toString() }
+  if (isKeyIndexed(key)) return { [PropertyName.KEYS]: key.toString() }
   // The last byte is the header count, which stays 0.
   const extras = Buffer.alloc(varintBytes(key.length) + key.length + 1)
   key.copy(extras, putVarint(extras, 0, key.length))
   return { [EXTRAS]: `0${extras.toString('base64').replaceAll('=', '')}` }
 }
 
-function isHeader(property: string): boolean {
+function isHeaderProperty(property: string): boolean {
   const name = Buffer.from(property)
   return !isSystemName(name, 0, name.length, nameHashOf(name, 0, name.length))
 }

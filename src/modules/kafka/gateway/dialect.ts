@@ -4,7 +4,7 @@ import type { Dialect, NameKind } from '../../../protocol/model/dialect.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../../protocol/model/kafka-settings.ts'
 import { storedGroupNameOf } from '../../../protocol/model/written-names.ts'
 import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from '../model/names.ts'
-import { contentOf, isIndexed, propertiesOfKey } from './dialect-records.ts'
+import { contentOf, isKeyIndexed, propertiesOfKey } from './dialect-records.ts'
 import { kafkaChecks } from './doctor-checks.ts'
 import { kafkaSettingCaveatOf } from './kafka-setting-effects.ts'
 
@@ -14,8 +14,8 @@ export const kafkaDialect: Dialect = {
   checks: kafkaChecks,
   numbersPartitions: true,
   names: { aliasOf, nameOf },
-  records: { contentOf, isIndexed, propertiesOfKey },
-  // This is the partitioner of Kafka's Java producer.
+  records: { contentOf, isIndexed: isKeyIndexed, propertiesOfKey },
+  // Tools choose a key's partition in the same way as Kafka's Java producer.
   partitioner: {
     hashOf(message) {
       const key = message.properties.get(PropertyName.KEYS) ?? contentOf(message)?.key
@@ -51,7 +51,7 @@ function aliasOf(kind: NameKind, name: string): string | undefined {
 }
 
 function nameOf(kind: NameKind, alias: string): string | undefined {
-  // A name that begins with % is not a Kafka alias: RocketMQ's own prefixes begin with it.
+  // Names that begin with % are RocketMQ's system names, so they are never decoded as escaped Kafka names.
   if (alias.startsWith('%') || !/[%|]/.test(alias)) return undefined
   return kind === 'topic' ? kafkaTopicOf(alias) : kafkaGroupOf(alias)
 }

@@ -35,7 +35,7 @@ function problemsOfUnservedGroups(brokers: readonly CheckedBroker[]): Problem[] 
     if (!isMaster) return []
     const what = `Kafka of ${brokerName}`
     if (info.get(KAFKA_USE_INFO) === 'member') {
-      // Skip groups in which some replica has a Kafka port: `replicasWithoutPort` reports those.
+      // Skip broker groups in which some replica has a Kafka port, because another check reports those.
       const served = members.filter((each) => each.hasPort && each.cluster === cluster)
       if (served.length === 0 || served.some((each) => each.brokerName === brokerName)) return []
       const finding = 'is in the Kafka cluster but has no port, so its partitions are unavailable'

@@ -9,7 +9,7 @@ import { linkPeers, type Wire } from './cluster/peer-link.ts'
 import type { KafkaSettings, LeaderParts } from './kafka-parts.ts'
 import { LEADER_SERVICES } from './leader-services.ts'
 
-/** Polling interval. No event fires when a waiting master starts to lead, or when the feature level rises. */
+/** How often membership is rechecked. No event fires when a master starts to lead or the feature level rises. */
 const UPDATE_MS = 1000
 
 const RETRY_MS_MIN = 20
@@ -57,7 +57,7 @@ export class GroupMembership {
       const scope = new Scope(broker.host.clock)
       this.#services = scope
       for (const start of LEADER_SERVICES) start(this.#parts, scope)
-      scope.every(UPDATE_MS, () => this.#updateEntries())
+      scope.every(UPDATE_MS, () => this.#updateCatalogueEntries())
     }
     if (this.#mustJoin && !this.#isJoining) void this.#joinCluster()
   }
@@ -94,7 +94,7 @@ export class GroupMembership {
     if (isMember) broker.host.log.info({ clusterId, number }, 'entered the Kafka cluster')
   }
 
-  async #updateEntries(): Promise<void> {
+  async #updateCatalogueEntries(): Promise<void> {
     const { log, state } = this.#parts
     try {
       await recordPort(this.#parts, this.#port.isServed)

@@ -10,7 +10,7 @@ const ITEMS_MAX = 10_000
 /** Maximum items of a call that run concurrently. Their catalogue changes are made in one turn. */
 export const ITEMS_PER_BATCH = 100
 
-/** Error kinds that are not the fault of one item, and after which the change may have been applied. */
+/** Error kinds that no single item of a request causes, and after which the change may have been applied. */
 const SHARED_FAILURES: readonly ErrorKind[] = [
   'busy',
   'connectionLost',
@@ -21,7 +21,7 @@ const SHARED_FAILURES: readonly ErrorKind[] = [
 
 interface Options<Item> {
   readonly role?: Role
-  /** Lets items with different keys run at the same time. Default: each item waits for the one before it. */
+  /** Returns an item's key. Items with different keys run concurrently. Default: all items run in sequence. */
   readonly keyOf?: (item: Item) => unknown
   readonly countMax?: number
 }
@@ -98,7 +98,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof MqError ? !SHARED_FAILURES.includes(error.kind) : error instanceof Refusal
 }
 
-/** Like `resultsOf`, for each distinct group of a call to its coordinator. */
+/** Runs an admin call's work for each distinct consumer group, and returns the result or error of each. */
 export async function groupResultsOf<Result>(
   parts: GatewayParts,
   groupIds: Iterable<string>,

@@ -45,7 +45,7 @@ export class KafkaConnection extends PeerConnection {
   /** The client ids of the connection's first Produce and first Fetch. */
   producesAs: string | undefined
   fetchesAs: string | undefined
-  /** Whether the client uses `kafkaDirectPort`, and so gets the brokers' direct instead of advertised addresses. */
+  /** Whether the client uses `kafkaDirectPort`, and so gets the brokers' internal, not advertised, addresses. */
   isDirect = false
   readonly requests: RequestSplitter
   readonly #link: PeerLink
@@ -109,8 +109,8 @@ export class KafkaConnection extends PeerConnection {
       this.onWaitEnd()
     }
     if (output.bytes > 0) this.markDirty()
-    // Continue later: the store may be the caller, and must not get a new message during its callback.
-    if (places.length === 0 && this.#postponed.length > 0) this.#link.turn.addWork(this.#continue)
+    // Handle postponed requests later, because this may run in a store callback, which must not append messages.
+    if (places.length === 0 && this.#postponed.length > 0) this.#link.turn.addWork(this.#handlePostponed)
   }
 
   /** Keeps a connection that waits for a response from counting as idle. A rebalance can take many minutes. */
@@ -168,8 +168,8 @@ export class KafkaConnection extends PeerConnection {
   }
 
   /**
-   * Handles one part of a streamed request. Backpressure pauses reading until nothing is in flight, so only the
-   * request's batches count as in flight while it arrives, and not the call itself.
+   * Handles one part of a streamed Produce. Only its batches count as in flight, not the whole call: backpressure
+   * pauses reading until nothing is in flight, so the rest of the request would never be read.
    */
   #handlePart(part: ProducePart): void {
     const sink = this.#partSink
@@ -208,7 +208,7 @@ export class KafkaConnection extends PeerConnection {
     )
   }
 
-  readonly #continue = (): void => {
+  readonly #handlePostponed = (): void => {
     const resume = this.#resume
     this.#resume = undefined
     if (resume) resume()

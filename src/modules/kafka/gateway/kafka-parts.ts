@@ -26,7 +26,7 @@ export interface KafkaSettings extends BatchFormatSettings {
   readonly kafkaGroupRetentionMs: number
   /** Whether retention also applies to groups that no Kafka client created, or that predate TernMQ 0.12.0. */
   readonly kafkaExpireExistingGroups: boolean
-  /** How long an empty group waits for more members after each new one. */
+  /** How long the first rebalance of an empty consumer group waits for more members after each new one. */
   readonly kafkaInitialRebalanceDelayMs: number
 }
 
@@ -54,7 +54,7 @@ export interface KafkaCluster extends KafkaNodes {
    * @param topic its stored name
    */
   isElsewhere(topic: string): boolean
-  /** Resolves when `isElsewhere` has results for these topics, or after a short time. For Metadata and creation. */
+  /** Loads whether these topics have queues outside this Kafka cluster (`isElsewhere`). Waits only briefly. */
   lookUp?(topics: Iterable<string>): Promise<void>
   /** Resolves when the broker groups of these topics report their raised leader epochs, or after a short time. */
   whenEpochsReached?(topics: readonly string[]): Promise<void> | undefined
@@ -71,13 +71,13 @@ export interface CallWatcher {
   began(api: AnyApi, clientId: string): void
   /** Called with the first error of a response. */
   failed(api: AnyApi, errorCode: number): void
-  /** Called when a client names a topic that is static, or has queues on another broker. */
+  /** Called when a topic is refused because it is a RocketMQ static topic, or has queues outside the Kafka cluster. */
   topicRefused(stored: string): void
 }
 
 /** The server state outside the broker that admin calls change: accounts, settings and other servers. */
 export interface ServerAdmin {
-  /** Undefined without `authenticationEnabled`. */
+  /** Manages the broker's users. Undefined without `authenticationEnabled`. */
   readonly accounts: AccountAdmin | undefined
   readonly config: Pick<BrokerConfigPort, 'properties' | 'change' | 'checkQuotas' | 'mayChange'>
   readonly others: Pick<OtherServers, 'changePolicies' | 'changeSetting'>
@@ -93,7 +93,7 @@ export interface KafkaParts {
   readonly server: ServerAdmin
   readonly access: AccessControl
   readonly watcher?: CallWatcher
-  /** The ports whose clients get direct addresses. Default: none. */
+  /** The ports whose clients get the brokers' internal addresses instead of the advertised ones. Default: none. */
   readonly directPorts?: ReadonlySet<number>
 }
 

@@ -100,7 +100,7 @@ export class KafkaTopic {
   }
 }
 
-/** A topic's id is its id at the broker group that had it first, whose clients may already know it. */
+/** Returns a topic's cluster-wide id: its id at the first broker group that had it, which clients may already know. */
 export function idOfEntry(entry: TopicEntry): string {
   return idOfShare(entry, entry.shares[0] as Share)
 }
@@ -135,7 +135,7 @@ export function topicOf(
   if (known?.isSnapshotOf(entry, topic)) return known
   if (topic && !entry) {
     const { log } = catalogue.table
-    // While the catalogue is incomplete, the local queues must not be taken for the whole topic.
+    // Return the last known snapshot while the catalogue is incomplete: the local queues may be only part of the topic.
     if (!log.isConsistent) return known
     if (log.entry(DELETED_SHARES.name, shareKey(stored, idOf(topic), catalogue.group))) return undefined
   }
@@ -158,7 +158,7 @@ export function isAnnounced(stored: string): boolean {
   return stored.startsWith(PUBLIC_STREAM_PREFIX) || isDlqTopic(stored)
 }
 
-/** A topic's `ANNOUNCED_TOPICS` entry. Undefined if only this broker group has it: the local table is newer. */
+/** The catalogue entry of a stream or dead-letter topic. Undefined if only this broker group has the topic. */
 function announcedOf(catalogue: Broker['catalogue'], stored: string): TopicEntry | undefined {
   const entry = catalogue.get(ANNOUNCED_TOPICS, stored)
   return entry?.shares.some(({ group }) => group !== catalogue.group) ? entry : undefined

@@ -5,7 +5,7 @@ import type { GroupCoordinator } from './groups/group-coordinator.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 
-/** Client ids are cut to this length. One can have 32 KiB, and the list of all clients must fit into one frame. */
+/** Client ids are cut to this length, because each can have 32 KiB and the client list must fit into one frame. */
 const TEXT_LENGTH_MAX = 255
 
 /** Shows producers, and consumers without a group, to the tools. `ListedMembers` shows the members of groups. */

@@ -2,7 +2,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import { kafkaTopicOf } from '../model/names.ts'
 import type { GatewayParts, KafkaSettings } from './kafka-parts.ts'
 
-const NAMED_TOPICS_MAX = 5
+const TOPICS_IN_WARNING_MAX = 5
 
 /** The `min.insync.replicas` of a topic, by its stored name. */
 export function minInsyncOf(
@@ -22,7 +22,8 @@ export function minInsyncWarningOf(
   for (const [topic, { copiesMin = 1 }] of policies.table.all)
     if (copiesMin > replicaCount) names.push(kafkaTopicOf(topic) ?? topic)
   if (names.length === 0 || role.isSlave) return undefined
-  const more = names.length > NAMED_TOPICS_MAX ? ` and ${names.length - NAMED_TOPICS_MAX} more topics` : ''
+  const more =
+    names.length > TOPICS_IN_WARNING_MAX ? ` and ${names.length - TOPICS_IN_WARNING_MAX} more topics` : ''
   const copies = replicaCount === 1 ? 'one copy' : `${replicaCount} copies`
-  return `min.insync.replicas of ${names.slice(0, NAMED_TOPICS_MAX).join(', ')}${more} exceeds the number of replicas, so acks=all succeeds with ${copies}. Add a replica, or lower the setting`
+  return `min.insync.replicas of ${names.slice(0, TOPICS_IN_WARNING_MAX).join(', ')}${more} exceeds the number of replicas, so acks=all succeeds with ${copies}. Add a replica, or lower the setting`
 }

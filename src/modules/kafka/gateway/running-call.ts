@@ -93,7 +93,7 @@ export class RunningCall implements Call<unknown> {
     if (writer.size <= RESPONSE_BYTES_MAX) return
     log.warn({ call: api.name, bytes: writer.size }, 'a response to a Kafka client is too large')
     writeResponse(writer, api, this, this.#handler.refuse(this.#request, RESPONSE_TOO_LARGE, this) ?? {})
-    // Close instead: Metadata for all topics has no error field, and must not look like an empty list.
+    // Close the connection if the response has no error field, or failed Metadata would look like an empty list.
     if (writer.errorCode === 0) this.connection.destroy()
   }
 

@@ -69,7 +69,7 @@ export class KafkaService implements Service {
     this.#followCatalogue(broker, cluster)
   }
 
-  /** Tracks Kafka cluster membership, even without a Kafka port: other groups need this one's transaction branches. */
+  /** Keeps this broker group in the Kafka cluster even without a Kafka port, for other groups' transactions. */
   #followCatalogue(broker: Broker, cluster: Cluster): void {
     const { host, port, settings } = this.#context
     let membership: GatewayCode.GroupMembership | undefined

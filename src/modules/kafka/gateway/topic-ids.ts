@@ -10,7 +10,7 @@ import { isVisible } from './partitions.ts'
 
 type TopicIdParts = Pick<GatewayParts, 'broker'>
 
-/** Returns a topic's id for clients. It is all zeros as long as a replica may not know the id. */
+/** Returns a topic's id for clients. It is all zeros (no id) while some replica may not know the id yet. */
 export function topicIdOf({ broker }: TopicIdParts, topic: KafkaTopic): Buffer {
   return broker.topics.ids.areShared ? Buffer.from(topic.id, 'base64url') : uuid.fallback
 }
@@ -43,7 +43,7 @@ const CATALOGUE_TOPIC_IDS = new WeakMap<EntryLog, CatalogueTopicIds>()
 
 function catalogueTopicIdsOf(log: EntryLog): CatalogueTopicIds {
   const known = CATALOGUE_TOPIC_IDS.get(log)
-  // Rebuild the index when the catalogue's epoch changes, because another epoch can have another history.
+  // Reuse the index only within one catalogue epoch, because a new epoch can have different entries.
   if (known?.epoch === log.position.epoch) return known
   const made = new CatalogueTopicIds(log)
   CATALOGUE_TOPIC_IDS.set(log, made)

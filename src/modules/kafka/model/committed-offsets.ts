@@ -13,8 +13,8 @@ import {
   type TransactionState,
 } from './transaction-state.ts'
 
-/** How long offset commits can be rolled back. A slave that lags further keeps offsets that are too high. */
-const KEPT_MS = 600_000
+/** How long undo data for offset commits is kept. A slave that lags further keeps offsets that are too high. */
+const UNDO_KEPT_MS = 600_000
 
 const NO_OFFSET = -1
 
@@ -22,7 +22,7 @@ type GroupOffset = Omit<PendingOffset, 'leaderEpoch' | 'metadata' | 'sentAt'>
 
 /** Undo data for consecutive transactional offset commits of one consumer group in one queue. */
 interface CommitUndo extends GroupOffset {
-  /** The state log positions of the first (`since`) and the last (`at`) commit. */
+  /** The log position of the first commit that this undo data covers. `at` is that of the last. */
   readonly since: number
   readonly at: number
   /** The group's offset before the first of these commits. */
@@ -77,7 +77,7 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
     for (const pending of state.offsets) this.#commit(state, pending)
   }
 
-  /** Like `apply`, for an earlier record's offsets that the tables lack. A group's later changes are kept. */
+  /** Applies an earlier commit's offsets that the offset table lacks, but keeps a group's later changes. */
   applyMissing(state: LoggedState): void {
     if (state.status !== 'committed') return
     for (const pending of state.offsets) {
@@ -88,7 +88,7 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
     }
   }
 
-  /** Marks an offset as set from outside. Otherwise a restart would take a rewind for a lost commit. */
+  /** Marks an offset as set by a client or admin. Otherwise a restart would take a rewind for a lost commit. */
   markReplaced(key: string): void {
     const run = this.table.get(key)
     if (run && !run.isReplaced) this.table.set(key, { ...run, isReplaced: true })
@@ -124,7 +124,8 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
   }
 
   expire(nowMs: number): void {
-    for (const [key, { changedMs }] of this.table.all) if (nowMs - changedMs > KEPT_MS) this.table.delete(key)
+    for (const [key, { changedMs }] of this.table.all)
+      if (nowMs - changedMs > UNDO_KEPT_MS) this.table.delete(key)
   }
 
   #commit({ at, changedMs }: LoggedState, pending: PendingOffset): void {

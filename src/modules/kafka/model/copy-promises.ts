@@ -7,12 +7,12 @@ interface CopyPromisesParts {
 }
 
 /**
- * Tracks which slaves must have each acknowledged record of a transactional producer (its "promise"), because a
- * promoted slave cannot see what its master acknowledged. An absent slave would not learn of a weaker promise, so a
- * promise holds for the producer's whole epoch.
+ * Tracks which slaves must have each acknowledged record of a transactional producer (its "promise"), so that a
+ * promoted slave knows whether it has them all. A promise is never weakened within a producer epoch, because an absent
+ * slave would not learn of that.
  */
 export class CopyPromises {
-  /** Slave quorums that are being stored, by transactional id. A slave may already have their records. */
+  /** The slave quorums that are being written, by transactional id. They count already, as a slave may have them. */
   readonly pending = new Map<string, SlaveQuorum | undefined>()
   readonly #parts: CopyPromisesParts
 
@@ -42,7 +42,7 @@ export class CopyPromises {
     return kept && missingMax > kept.missingMax ? kept : promiseOf(ids, missingMax)
   }
 
-  /** Whether a state's promised slave quorum differs from what `next` returns. */
+  /** Whether a producer's stored slave quorum differs from the one that its next record would get. */
   isOutdated(state: TransactionState): boolean {
     const [known, next] = [state.promise, this.next(state)]
     return known?.missingMax !== next?.missingMax || known?.replicaIds.join() !== next?.replicaIds.join()

@@ -24,7 +24,7 @@ export interface StoredKafkaGroup {
   readonly sessionMs: number
   /** The members and their assignments, in base64. Only the gateway decodes them. */
   readonly members: string
-  /** Set if a Kafka client created the group. Releases before 0.12.0 drop this and the next fields: no expiry then. */
+  /** Set if a Kafka client created the group, so it may expire. Releases before 0.12.0 drop the expiry fields. */
   readonly expires?: true | undefined
   /** When the group was first found unused. `idleDigest` hashes its offsets at that time. */
   readonly idleSinceMs?: number | undefined
@@ -158,7 +158,7 @@ export class KafkaGroups implements GroupProtocol {
     const stored = this.table.get(group)
     if (!stored) return false
     if (this.#startedMs === undefined) return false
-    // Session timeouts do not run while the group's slot is moving.
+    // A group's session timeouts start only when its slot is served, so they do not run during a slot move.
     const sinceMs = stored.members
       ? Math.max(this.#startedMs, this.#slots.servedSinceMs(group))
       : this.#startedMs

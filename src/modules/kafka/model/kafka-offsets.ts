@@ -19,7 +19,7 @@ const WIDE_OFFSETS: FormatFeature = { name: 'wide-offsets', level: 12 }
 /** An offset that a Kafka client has committed, with its metadata. */
 export interface KafkaCommit {
   readonly offset: number
-  /** The exact digits of an offset beyond 53 bits, only for returning it. `offset` is then the largest safe integer. */
+  /** The exact decimal digits of an offset beyond 53 bits. `offset` is then the largest safe integer. */
   readonly wideOffset?: string | undefined
   readonly metadata: string
   /** The leader epoch of the last record that the client read. Default: -1, for none. */
@@ -39,7 +39,7 @@ const EARLIEST = -2
 /** Metadata up to this length, such as that of Kafka Streams, is stored also when memory is scarce. */
 const SHORT_METADATA_LENGTH = 64
 
-/** Extra data of a Kafka commit. Valid only while the group's offset is `stored`, so a reset invalidates it. */
+/** The metadata of a Kafka offset commit. It applies only while the group's offset still equals `stored`. */
 interface CommitExtras extends KafkaCommit {
   readonly stored: number
 }
@@ -102,7 +102,7 @@ export class KafkaOffsets implements OffsetMetadata {
     return note?.stored === offset ? note : { offset, metadata: '' }
   }
 
-  /** @throws MqError outOfMemory if the new metadata is longer than the stored one, and does not fit */
+  /** Checks that a commit's metadata fits into memory. @throws MqError outOfMemory if it grows and does not fit */
   admit(group: string, queue: TopicQueue, { length }: string): void {
     if (length <= SHORT_METADATA_LENGTH) return
     const addedLength = length - (this.table.get(keyOf(group, queue))?.metadata.length ?? 0)

@@ -92,7 +92,7 @@ export class KafkaState implements BrokerFeature {
   /** Whether the cluster is new, and this store does not have its random cluster id yet. */
   get lacksClusterId(): boolean {
     const { level, levelMin } = this.#broker.store.features.state
-    // An older cluster reaches the level only by an upgrade, which raises `levelMin` permanently.
+    // A cluster that was upgraded to this level has a raised `levelMin`, and so does not count as new.
     return level >= RANDOM_ID_LEVEL && levelMin < RANDOM_ID_LEVEL && this.producerIds.clusterId === undefined
   }
 
@@ -126,7 +126,7 @@ export class KafkaState implements BrokerFeature {
   }
 
   start(takeover: Takeover): void {
-    // Do this even without a Kafka port, because the feature levels identify a new cluster only at first.
+    // Store the id even without a Kafka port: later, the feature levels no longer show that the cluster was new.
     if (this.lacksClusterId)
       this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
     this.shareStates.start(this.#broker)
@@ -140,7 +140,7 @@ export class KafkaState implements BrokerFeature {
     // Skip a topic without local queues. The broker groups that have them get its pin from the catalogue.
     if (!this.#broker.topics.get(topic)) return
     this.topicForms.created(topic, settings)
-    this.usedTopics.note(topic)
+    this.usedTopics.markUsed(topic)
   }
 
   clockSet(byMs: number): void {

@@ -19,11 +19,11 @@ export function hasLostRecords(parts: LostRecordsParts, producerId: number, adde
   if (!view) return false
   const deletedEnd = retained.starts.of(added)
   if (deletedEnd > from && producers.isKnown(view.queue)) {
-    // Use the transaction's first offset, because other producers can have written between `from` and it.
+    // Compare with the transaction's first record, because the records before it can be from other producers.
     const open = producers.producersOf(view.queue).find((each) => each.producerId === producerId)?.open
     if (deletedEnd > (open?.firstOffset ?? 0)) return true
   }
   const { isProtected, ownsExpiry } = policies.of(topic)
-  // In a topic with an older retention setting, the start offsets also advance when log files are deleted.
+  // Unless the topic has its own expiry, deleting log files also advances its start offset, which is no loss here.
   return !isProtected && view.start > Math.max(from, ownsExpiry ? 0 : deletedEnd)
 }

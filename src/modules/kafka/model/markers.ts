@@ -30,7 +30,7 @@ export class TransactionMarkers {
     this.#parts = parts
   }
 
-  /** Tries once, in this turn where a queue's producer state is loaded. @returns the markers that were not written */
+  /** Tries once to write markers, in this turn if their queues' producers are loaded. @returns the unwritten ones */
   async write(markers: readonly Marker[]): Promise<Marker[]> {
     const written = await Promise.all(markers.map((marker) => this.#writeOne(marker)))
     return markers.filter((_, index) => !written[index])

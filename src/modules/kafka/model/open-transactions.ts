@@ -43,7 +43,7 @@ export class OpenTransactions {
   /** Updates an id's state. @param leftMs time to the timeout, used if a transaction begins or its coordinator moved */
   set(state: TransactionState, leftMs: number): void {
     const known = this.#byId.get(state.id)
-    if (known) this.#count(known.state, -1)
+    if (known) this.#updateTotals(known.state, -1)
     if (state.status !== 'open') {
       known?.timer?.cancel()
       this.#byId.delete(state.id)
@@ -53,7 +53,7 @@ export class OpenTransactions {
     for (const { queueId, topic } of state.queues)
       queues.set(topic, (queues.get(topic) ?? new Set()).add(queueId))
     this.#byId.set(state.id, { state, queues, timer: known?.timer })
-    this.#count(state, 1)
+    this.#updateTotals(state, 1)
     if (!known || !known.state.branch !== !state.branch) this.timeOutAfter(state.id, leftMs)
   }
 
@@ -69,7 +69,7 @@ export class OpenTransactions {
     return states.filter(matches).map(({ id }) => id)
   }
 
-  #count({ groups, offsets, participants, queues }: TransactionState, by: 1 | -1): void {
+  #updateTotals({ groups, offsets, participants, queues }: TransactionState, by: 1 | -1): void {
     const metadata = offsets.reduce((sum, each) => sum + each.metadata.length, 0)
     const queueCount = participants.reduce((sum, each) => sum + each.queues.length, queues.length)
     this.#memoryBytes += by * (metadata + 200 * (queueCount + groups.length + offsets.length))

@@ -77,7 +77,7 @@ export class PeerGroups {
     try {
       return await served.handle(call)
     } finally {
-      // Confirm even after a refusal, because a deposed leader would have based it on stale state.
+      // Confirm the leadership even for a refusal, because a deposed leader would have based it on stale state.
       if (served.awaitsCommit) await this.confirmLeadership(timeoutMs)
     }
   }
@@ -142,7 +142,7 @@ export class PeerGroups {
     const { replication, scope } = this.#broker
     if (!replication?.committed) return
     let isCommitted = false
-    // Ignore a commit after this broker has stopped: it would come from the next broker instance of this process.
+    // Ignore a commit after this broker has stopped, because it belongs to the broker instance that replaced it.
     const committing = replication.committed().then(() => {
       isCommitted = !scope.isClosed
     })

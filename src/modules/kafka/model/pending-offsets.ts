@@ -6,7 +6,7 @@ import { offsetKeyOf, type PendingOffset } from './transaction-state.ts'
  * transaction ends last.
  */
 export class PendingOffsets {
-  /** By group, then by `offsetKeyOf`. An offset is listed once for each transaction state that has it. */
+  /** The pending offsets by consumer group, then by queue. Each transaction state that has one adds an entry. */
   readonly #byGroup = new Map<string, Map<string, PendingOffset[]>>()
   readonly #cancelled = new WeakSet<PendingOffset>()
   readonly #onCancelled: () => void
@@ -55,7 +55,7 @@ export class PendingOffsets {
     for (const list of this.#byGroup.get(group)?.values() ?? []) for (const each of list) this.#cancel(each)
   }
 
-  /** Filters out cancelled offsets. If there are none, returns the same array: `StuckProducers` compares identity. */
+  /** Filters out cancelled offsets. Returns the same array if none is cancelled, as callers compare by identity. */
   validOf(offsets: readonly PendingOffset[]): readonly PendingOffset[] {
     const valid = offsets.filter((offset) => !this.#cancelled.has(offset))
     return valid.length < offsets.length ? valid : offsets

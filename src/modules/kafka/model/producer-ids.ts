@@ -5,7 +5,7 @@ import { KAFKA_GROUPS_MAX } from '../../../protocol/catalogue/kafka-cluster.ts'
 import type { PeerGroups } from './peer-groups.ts'
 import { type StampedProducer, stampOf } from './transaction-state.ts'
 
-/** Producer ids per millisecond of clock time. No broker issues so many, so the clock stays ahead of the ids. */
+/** Producer ids are derived from the clock, this many per millisecond. No broker issues ids that fast. */
 const IDS_PER_MS = 1024
 
 /** Clock times after the year 2109 are capped, so that producer ids stay safe integers. */
@@ -16,20 +16,20 @@ const IDS_PER_RESERVATION = 1_000_000
 
 const UNRESERVED_ID_MIN = 2 ** 52 + 2 ** 50
 
-const KEY = 'ids'
+const RESERVATION_KEY = 'ids'
 
-/** The table key for the producers exempted from the last `retire`. TernMQ 0.2.0 drops them, and retires all. */
+/** The table key for the producers that stayed valid after the last data loss. TernMQ 0.2.0 ignores it. */
 const SPARED_KEY = 'spared'
 
-/** The cluster id is stored in a row's key: older releases keep unknown keys, but not unknown fields or tables. */
+/** The key prefix of the row that holds the cluster id: older releases keep unknown keys, but not unknown fields. */
 const CLUSTER_PREFIX = 'cluster:'
 
 interface Reservation {
   /** All producer ids issued so far are lower than this. */
   readonly end: number
-  /** Ids and stamps below this value were retired after a possible data loss. */
+  /** Producer ids and branch stamps below this value are invalid (retired), because of a possible data loss. */
   readonly validFrom: number
-  /** The producers exempted from retirement, as `stamp/epoch` keys. */
+  /** The producers that stay valid after a data loss, because they lost nothing, as `stamp/epoch` keys. */
   readonly spared?: ReadonlySet<string> | undefined
 }
 
@@ -77,8 +77,8 @@ export class ProducerIds {
 
   /**
    * Returns a producer id that is unique in the cluster: modulo `KAFKA_GROUPS_MAX`, it is this broker group's number.
-   * @param above the id that it replaces, perhaps of another group. Only their order distinguishes a fenced producer
-   * from a lost one
+   * @param above the id that it replaces. The new id is higher, so that a fenced producer can be told from one with
+   * lost state
    */
   nextProducerId({ isMember, number }: Pick<PeerGroups, 'isMember' | 'number'>, above = -1): number {
     if (!isMember) return this.nextStamp()
@@ -87,13 +87,13 @@ export class ProducerIds {
     return this.#next++
   }
 
-  /** Returns a number above all earlier stamps and ids of this broker group. `retire` invalidates both kinds. */
+  /** Returns a number above all earlier ones and all producer ids, which shows whether a data loss came later. */
   nextStamp(): number {
     if (this.#next === this.#end) this.#reserve(0, false)
     return this.#next++
   }
 
-  /** Issues an id at a replica, which cannot store it. Such ids start at random among 2^51 that no master uses. */
+  /** Issues a producer id at a replica, which cannot store it. It is from a range of 2^51 ids that no master uses. */
   nextUnreservedId(): number {
     this.#nextUnreserved ??= UNRESERVED_ID_MIN + (this.#random.u32() >>> 13) * 2 ** 32 + this.#random.u32()
     return this.#nextUnreserved++
@@ -107,38 +107,38 @@ export class ProducerIds {
   retire(highest: number, spared: readonly StampedProducer[] = []): void {
     this.#reserve(highest + 1, true)
     if (spared.length === 0) this.table.delete(SPARED_KEY)
-    else this.table.set(SPARED_KEY, { ...this.#stored, spared: new Set(spared.map(sparedKeyOf)) })
+    else this.table.set(SPARED_KEY, { ...this.#storedReservation, spared: new Set(spared.map(sparedKeyOf)) })
   }
 
   isRetired(producer: StampedProducer): boolean {
-    if (stampOf(producer) >= this.#stored.validFrom) return false
+    if (stampOf(producer) >= this.#storedReservation.validFrom) return false
     const last = this.table.get(SPARED_KEY)
-    return last?.validFrom !== this.#stored.validFrom || !last.spared?.has(sparedKeyOf(producer))
+    return last?.validFrom !== this.#storedReservation.validFrom || !last.spared?.has(sparedKeyOf(producer))
   }
 
-  /** Whether an id predates the last `retire`. It gets no new epoch, because a lost master may have issued that. */
+  /** Whether a producer predates the last data loss. It gets no new epoch, which the lost master may have issued. */
   predatesRetirement(producer: StampedProducer): boolean {
-    return producer.wasOld === true || stampOf(producer) < this.#stored.validFrom
+    return producer.wasOld === true || stampOf(producer) < this.#storedReservation.validFrom
   }
 
   /** Writes the table again, which syncs the journal with all earlier changes of any table. */
   sync(): void {
-    this.table.set(KEY, this.#stored)
+    this.table.set(RESERVATION_KEY, this.#storedReservation)
   }
 
-  get #stored(): Reservation {
-    return this.table.get(KEY) ?? { end: 0, validFrom: 0 }
+  get #storedReservation(): Reservation {
+    return this.table.get(RESERVATION_KEY) ?? { end: 0, validFrom: 0 }
   }
 
   #reserve(min: number, retires: boolean): void {
-    const { end, validFrom } = this.#stored
+    const { end, validFrom } = this.#storedReservation
     const used = Math.max(end, min)
     const byTime = Math.min(this.#clock.nowMs(), TIME_MS_MAX) * IDS_PER_MS
-    // A reservation made by this process cannot be stale, so it needs no random jump.
+    // Jump to a random id unless the clock is ahead, or the last reservation is this process's and so not stale.
     if (byTime > used || (used > 0 && used === this.#end)) this.#next = Math.max(byTime, used)
     else this.#next = used + (this.#random.u32() >>> 2)
     this.#end = this.#next + IDS_PER_RESERVATION
-    this.table.set(KEY, { end: this.#end, validFrom: retires ? this.#next : validFrom })
+    this.table.set(RESERVATION_KEY, { end: this.#end, validFrom: retires ? this.#next : validFrom })
   }
 }
 

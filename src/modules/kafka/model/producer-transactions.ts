@@ -47,11 +47,11 @@ const OPEN_BYTES_MAX = 64 * 1024 * 1024
 /** An estimate of the memory of a transactional id. */
 export const ID_BYTES = 512
 
-/** An id that was idle for longer gets its slave quorum updated only with its next transaction. */
+/** A transactional id that was idle for longer is skipped when slaves join; its next transaction adds them. */
 const RENEWED_IDLE_MS_MAX = 3_600_000
 
 const SWEEP_MS = 60_000
-const SWEPT_MAX = 5000
+const IDS_PER_SWEEP_MAX = 5000
 const RETRY_MS = 1000
 
 /** Minimum time before a transaction times out after a broker start, so that its producer can reconnect. */
@@ -99,8 +99,8 @@ export class ProducerTransactions {
   readonly #markers: TransactionMarkers
   readonly #open: OpenTransactions
   /** The last queued work of each transactional id, which later work must wait for. */
-  readonly #work = new Map<string, Promise<unknown>>()
-  /** Committed states after which the producer has tried to begin a new transaction. See `#currentStateOf`. */
+  readonly #lastWorkById = new Map<string, Promise<unknown>>()
+  /** Committed states whose producer has since tried to begin a transaction. They are reported as `empty`. */
   readonly #outdated = new WeakSet<TransactionState>()
   #sweeper: Timer | undefined
   #isStarted = false
@@ -146,7 +146,7 @@ export class ProducerTransactions {
     return this.#table.nowMs
   }
 
-  /** The position in the state log. It grows with each stored state. */
+  /** The position in the log of transaction states. It grows with each stored state. */
   get position(): number {
     return this.#table.position
   }
@@ -158,12 +158,12 @@ export class ProducerTransactions {
 
   /** Whether the open transaction of an id accepts messages for this queue. */
   accepts(id: string, queue: TopicQueue): boolean {
-    return this.#open.has(id, queue) && !this.#isClosing(id)
+    return this.#open.has(id, queue) && !this.#isAwaitingCommit(id)
   }
 
   /** Resolves when all work started so far for the matching ids has ended. */
   async whenIdle(isMeant: (id: string) => boolean): Promise<void> {
-    await Promise.allSettled([...this.#work].flatMap(([id, work]) => (isMeant(id) ? [work] : [])))
+    await Promise.allSettled([...this.#lastWorkById].flatMap(([id, work]) => (isMeant(id) ? [work] : [])))
   }
 
   /**
@@ -183,11 +183,11 @@ export class ProducerTransactions {
         throw new MqError('shuttingDown', 'the broker does not coordinate transactions now')
       return work(this.#currentStateOf(id))
     }
-    const result = this.#work.get(id)?.then(run, run) ?? run()
+    const result = this.#lastWorkById.get(id)?.then(run, run) ?? run()
     const end = (): void => {
-      if (this.#work.get(id) === result) this.#work.delete(id)
+      if (this.#lastWorkById.get(id) === result) this.#lastWorkById.delete(id)
     }
-    this.#work.set(id, result)
+    this.#lastWorkById.set(id, result)
     result.then(end, end)
     return result
   }
@@ -208,11 +208,11 @@ export class ProducerTransactions {
     const { epoch, id, offsets, producerId, status } = state
     const known = this.all.get(id)
     if (status === 'open' && known?.status === 'committed') this.#outdated.add(known)
-    this.#checkRoom(state)
+    this.#checkMemory(state)
     const isCommit = status === 'committed'
     const ended = status === 'open' ? [] : (known?.queues ?? [])
     const markers = ended.map((queue) => ({ ...queue, producerId, epoch, isCommit }))
-    // Write markers only in this turn: in a later one, a marker could survive a failed write of its decision.
+    // Markers must share their decision's turn: in a later one, they could survive a failed write of the decision.
     const isAtOnce = ended.every((queue) => this.#areProducersLoaded(queue))
     const stored = this.#table.put(state)
     const marking = isAtOnce ? this.#markers.write(markers) : markers
@@ -233,7 +233,7 @@ export class ProducerTransactions {
   }
 
   /**
-   * Begins the next epoch, and aborts an open transaction. Like `change`.
+   * Begins the next producer epoch, and aborts an open transaction. Throws like `change`.
    * @param heir the producer that may take over the new epoch
    */
   fence(state: TransactionState, heir: ProducerEpoch | undefined): Promise<TransactionState> {
@@ -253,7 +253,7 @@ export class ProducerTransactions {
     })
   }
 
-  /** Ends an open transaction or branch, or stores its end again. Like `change`. */
+  /** Commits or aborts an open transaction or branch, or stores its end again. Throws like `change`. */
   end(state: TransactionState, isCommit: boolean): Promise<TransactionState> {
     const status = isCommit ? 'committed' : 'aborted'
     const aborted = !isCommit && state.participants.length > 0 && { abortedEpoch: state.epoch }
@@ -279,7 +279,7 @@ export class ProducerTransactions {
     return queue !== undefined
   }
 
-  /** Fences a producer whose promised slaves are unreachable, in the same way as a timeout. */
+  /** Fences a producer, as a timeout would, because the slaves that must have its records are unreachable. */
   revoke({ epoch, id, producerId }: TransactionState): void {
     this.#changeLater(id, async (state) => {
       if (state.producerId !== producerId || state.epoch !== epoch || !(await this.#abortUnilaterally(state)))
@@ -298,7 +298,7 @@ export class ProducerTransactions {
     this.#committed.markReplaced(offsetKeyOf({ ...queue, group }))
   }
 
-  /** Like `offsetReplaced`, for all offsets of a group. */
+  /** Called when a group is deleted. Pending transactional offsets must not bring its offsets back. */
   groupDeleted(group: string): void {
     if (!this.#isActive) return
     this.pendingOffsets.cancelGroup(group)
@@ -310,7 +310,10 @@ export class ProducerTransactions {
     const { branch, id, producerId, status } = state
     if (hasUnconfirmedBranches(state) || !(branch || this.#parts.slots.isServed(id))) return false
     return (
-      status !== 'open' && !this.#starting && !this.#work.has(id) && !this.#markers.hasPending(producerId)
+      status !== 'open' &&
+      !this.#starting &&
+      !this.#lastWorkById.has(id) &&
+      !this.#markers.hasPending(producerId)
     )
   }
 
@@ -332,7 +335,7 @@ export class ProducerTransactions {
     const { log, producers } = this.#parts
     this.#isStarted = true
     this.#table.start(logEnd, (slaves) => retireProducers(this.#parts, this.all, slaves))
-    this.#watchOpen()
+    this.#armOpenTimeouts()
     this.#starting = producers
       .whenKnown()
       .then(() => this.#writeMissingMarkers())
@@ -360,7 +363,7 @@ export class ProducerTransactions {
     return state && this.#outdated.has(state) ? { ...state, status: 'empty' } : state
   }
 
-  /** Adds newly joined slaves to the producers' promised quorums, so that they can continue there after a failover. */
+  /** Adds newly joined slaves to each producer's required replicas, so that it survives a failover to them. */
   #renewPromises(): void {
     const { confirmations, ids } = this.#parts
     if (!this.#isActive || confirmations.connectedCount < confirmations.usualCopies) return
@@ -383,7 +386,7 @@ export class ProducerTransactions {
     )
   }
 
-  #watchOpen(): void {
+  #armOpenTimeouts(): void {
     for (const state of this.all.values()) this.#open.set(state, this.#leftMsOf(state))
     this.#armSweep()
   }
@@ -396,7 +399,7 @@ export class ProducerTransactions {
     return branch ? leftMs + GRACE_MS : leftMs
   }
 
-  /** Writes missing markers after a start. A producer's state decides, as it begins nothing before they are written. */
+  /** Writes the markers that a crash left missing. Each producer's stored state says whether to commit or abort. */
   #writeMissingMarkers(): void {
     const open = this.#isActive ? this.#parts.producers.openTransactions() : []
     if (open.length === 0) return
@@ -447,15 +450,15 @@ export class ProducerTransactions {
   }
 
   #armSweep(): void {
-    if (this.all.size > 0) this.#sweeper ??= this.#parts.scope.after(SWEEP_MS, () => this.#sweep())
+    if (this.all.size > 0) this.#sweeper ??= this.#parts.scope.after(SWEEP_MS, () => this.#deleteExpiredIds())
   }
 
-  #isClosing(id: string): boolean {
+  #isAwaitingCommit(id: string): boolean {
     const state = this.#open.stateOf(id)
     return state !== undefined && isAwaitingCommit(state)
   }
 
-  #checkRoom(state: TransactionState): void {
+  #checkMemory(state: TransactionState): void {
     if (mayGrow(state) && this.#open.memoryBytes > Math.min(OPEN_BYTES_MAX, this.#parts.memory.cacheBytesMax))
       throw new MqError(
         'busy',
@@ -506,7 +509,7 @@ export class ProducerTransactions {
       // Cancel the offsets too, because a commit may already be in progress or decided.
       for (const each of this.#open.stateOf(id)?.offsets ?? [])
         if (each.topic === topic) this.pendingOffsets.cancel(each.group, each)
-      if (this.#isClosing(id)) continue
+      if (this.#isAwaitingCommit(id)) continue
       this.#parts.log.warn(
         { transactionalId: id, topic },
         'a Kafka transaction times out now: it has offsets in a deleted topic',
@@ -515,20 +518,20 @@ export class ProducerTransactions {
     }
   }
 
-  /** Aborts transactions that lost records now. A later commit could not tell, once the queue frees their space. */
+  /** Aborts at once the transactions whose records were deleted, because a later commit could not detect the loss. */
   #recordsDeleted(topic: string): void {
     const hasLost = (state: TransactionState): boolean =>
       state.queues.some((each) => each.topic === topic) && this.lacksRecords(state)
     for (const id of this.#open.idsWhere(hasLost)) this.#open.timeOutAfter(id, 0)
   }
 
-  #sweep(): void {
+  #deleteExpiredIds(): void {
     const { nowMs } = this
     const isExpired = ({ branch, changedMs }: TransactionState): boolean =>
       nowMs - changedMs > (branch ? BRANCH_KEPT_MS : this.settings.kafkaTransactionalIdExpirationMs)
     let count = 0
     for (const state of this.all.values())
-      if (isExpired(state) && this.forget(state) && ++count === SWEPT_MAX) break
+      if (isExpired(state) && this.forget(state) && ++count === IDS_PER_SWEEP_MAX) break
     this.#committed.expire(nowMs)
     this.#sweeper = undefined
     this.#armSweep()

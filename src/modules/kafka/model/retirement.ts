@@ -22,7 +22,7 @@ export function retireProducers(
 ): void {
   const spared = [...all.values()].filter((state) => isCoveredBy(slaves, state) && !ids.isRetired(state))
   ids.retire(highestOf(Array.from(all.values(), stampOf), 0), spared)
-  // Sync the tables: new records reuse the positions of lost ones, so the old table state must not return.
+  // Sync the tables now: new records reuse the log positions of lost ones, so a crash must not restore the old tables.
   addWork(() => ids.sync())
   if (spared.length > 0)
     log.info(

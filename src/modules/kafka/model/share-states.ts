@@ -6,11 +6,11 @@ import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** A share group's progress beyond its offset in a queue. Valid for any offset; losing it only repeats records. */
+/** A share group's finished offsets and delivery counts beyond its stored offset. Losing this only repeats records. */
 export interface ShareProgress {
   /** The finished offsets, which are never delivered again. */
   readonly done: IdRanges
-  /** Failed delivery counts as ascending flat triples: `from, end, count, from, ...`. */
+  /** Failed delivery counts per offset range, as a flat ascending list: `from, end, count, from, ...`. */
   readonly returns: readonly number[]
 }
 

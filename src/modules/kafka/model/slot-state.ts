@@ -15,12 +15,12 @@ export type SlotStateRow = {
 export interface SlotState {
   /** Identifies this kind of state in calls between broker groups. */
   readonly name: string
-  /** Waits for work in progress. The ids are no longer served, and their state must not change afterwards. */
+  /** Waits for work in progress on the moving ids before their export. Their state must not change afterwards. */
   prepare?(moves: IdFilter): Promise<void> | void
   /** Yields the state of the moving ids, without changing it. The result is read over several turns. */
   exportRows(moves: IdFilter): Iterable<SlotStateRow>
-  /** Stores a page of rows, which must not change until their ids are served. In a merge, an id can have state already. */
+  /** Imports moved state, which must not change until its ids are served. In a merge, ids can have state already. */
   importRows(rows: readonly SlotStateRow[], from: string): Promise<void> | void
-  /** Drops what only a coordinator needs. Called before `importRows`, and after each move, cancellation and start. */
+  /** Drops the coordinator state of these ids. Called before an import, and after each move, cancellation and start. */
   drop(moves: IdFilter): Promise<void> | void
 }

@@ -47,12 +47,12 @@ export class Slots {
     return this.#map
   }
 
-  /** The coordinating broker group. Empty briefly after its removal, and until the catalogue is fully loaded. */
+  /** The broker group that coordinates an id. Empty while the catalogue loads, and just after a group's removal. */
   ownerOf(id: string): string {
     return this.#groupNamesByNumber.get(this.#slotOwners[slotOf(id)]?.owner ?? NO_OWNER) ?? ''
   }
 
-  /** Whether clients may be sent to slot owners. Not until a newly joined group has declared its existing state. */
+  /** Whether clients may be sent to coordinators. A newly joined group must first declare its slots with state. */
   get isDeclared(): boolean {
     return this.#map.declared.includes(this.#ownGroupNumber)
   }
@@ -97,7 +97,7 @@ export class Slots {
     this.slotStates.set(state.name, state)
   }
 
-  /** Marks `map` as durable. The catalogue's `applied` revision shows that too, but another entry can delay it. */
+  /** Marks a slot map as durable, so that its slots can be served without waiting for other catalogue entries. */
   confirm(map: SlotMap): void {
     this.#durableMap = map
     this.#update()
@@ -132,7 +132,7 @@ export class Slots {
     this.#servedSinceMs.fill(NOT_SERVED)
   }
 
-  /** Drops lost slots at once, but serves new ones only if the map is durable: a keeper crash could undo it. */
+  /** Stops serving lost slots at once. Serves new ones only if the slot map is durable, as a crash could undo it. */
   #updateServedSlots(isDurable: boolean): void {
     const [before, sealed, since] = [this.#slotOwners, slotsInTransferOf(this.#map), this.#servedSinceMs]
     const nowMs = this.#broker.host.clock.monoMs()

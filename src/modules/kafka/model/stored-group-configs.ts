@@ -29,7 +29,7 @@ export class StoredGroupConfigs implements CatalogueSection<GroupConfigEntry> {
     broker.catalogue.add(this)
   }
 
-  /** Falls back to the catalogue: the local table lacks entries that arrived before the feature level allowed them. */
+  /** Returns a group's settings from the local table, or else the catalogue, which can have more entries. */
   get(group: string): GroupConfigEntry | undefined {
     return this.table.get(group) ?? this.#broker.catalogue.get(this.kind, group)
   }

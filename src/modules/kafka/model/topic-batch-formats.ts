@@ -14,7 +14,7 @@ type Configs = ReadonlyMap<string, string>
 
 /** Decides which topics store each Kafka batch as one record (whole batches). Takes stored topic names. */
 export class TopicBatchFormats {
-  /** Topics created with whole batches. Not a topic setting, as AlterConfigs and `ternmq apply` replace all those. */
+  /** The topics created with whole batches. This is no topic setting, because AlterConfigs would overwrite it. */
   readonly table = new KeyedTable<true>({
     fileName: 'kafkaTopics.json',
     about: 'topics that Kafka clients have created with whole batches',
@@ -42,7 +42,7 @@ export class TopicBatchFormats {
 
   /** Whether a topic that a Kafka client creates with these settings has whole batches. */
   isWholeWhenCreated(configs: Configs, settings: BatchFormatSettings): boolean {
-    return this.#isWhole(configs, this.defaultOf(undefined, settings))
+    return this.#isWhole(configs, this.isWholeByDefault(undefined, settings))
   }
 
   /** Whether a Kafka client created the topic with whole batches, at any broker group. */
@@ -51,13 +51,13 @@ export class TopicBatchFormats {
   }
 
   /** Whether a topic has whole batches by default. `topic` is undefined for one that a Kafka client will create. */
-  defaultOf(topic: string | undefined, { kafkaWholeBatches }: BatchFormatSettings): boolean {
+  isWholeByDefault(topic: string | undefined, { kafkaWholeBatches }: BatchFormatSettings): boolean {
     if (kafkaWholeBatches === 'NONE' || !this.isAllowed) return false
     return kafkaWholeBatches === 'ALL' || topic === undefined || this.wasCreatedWhole(topic)
   }
 
   isWhole(topic: string, settings: BatchFormatSettings): boolean {
-    return this.#isWhole(this.#configsOf(topic), this.defaultOf(topic, settings))
+    return this.#isWhole(this.#configsOf(topic), this.isWholeByDefault(topic, settings))
   }
 
   /** Whether the key index gets the keys and tags of whole batches. */

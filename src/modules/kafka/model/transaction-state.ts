@@ -7,7 +7,7 @@ import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
-/** No producer gets this epoch, so that a producer with the epoch before it can still be fenced. */
+/** The highest producer epoch. No producer gets it, so that one with the epoch before it can still be fenced. */
 export const EPOCH_MAX = 32_767
 
 const STATUSES = ['empty', 'open', 'committed', 'aborted'] as const
@@ -25,7 +25,7 @@ export interface PendingOffset extends TopicQueue {
   readonly group: string
   readonly offset: number
   readonly metadata: string
-  /** The offset's digits if it has more than 53 bits. This field and the next are as in `KafkaCommit`. */
+  /** The offset's decimal digits if it has more than 53 bits, which a number cannot hold exactly. */
   readonly wideOffset?: string | undefined
   readonly leaderEpoch?: number
   /** `ProducerTransactions.position` when the offset arrived. Orders the offsets of different transactions. */
@@ -39,7 +39,7 @@ export interface AddedQueue extends TopicQueue {
 
 /** A producer with the data that shows whether this broker group may have lost some of its records. */
 export interface StampedProducer extends ProducerEpoch {
-  /** Counter from `ProducerIds` when a branch began or the id moved here, or `LOST_STAMP`. Default: the producer id. */
+  /** A counter value that shows whether the branch or moved id predates a data loss. Default: the producer id. */
   readonly stamp?: number | undefined
   /** Whether an earlier coordinator found that the producer predates a log loss (`predatesRetirement`). */
   readonly wasOld?: boolean | undefined
@@ -48,14 +48,14 @@ export interface StampedProducer extends ProducerEpoch {
 /** The stamp of a producer whose records another broker group may have lost. */
 export const LOST_STAMP = -1
 
-/** The coordinator term of a transaction branch left behind by a slot move, until the new coordinator calls. */
+/** The placeholder coordinator term of a branch that a slot move has created, until its new coordinator calls. */
 export const NO_TERM = -1
 
 /** Identifies a branch: the part of one transaction in a broker group that is not its coordinator. */
 export type BranchName = { readonly owner: string; readonly stamp: number }
 
 export type Participant = BranchName & {
-  /** The `TransactionState.sequence` that the branch has confirmed. */
+  /** The sequence number of the last request that extended the branch, as the branch has confirmed it. */
   readonly sequence: number
   readonly queues: readonly TopicQueue[]
 }
@@ -74,11 +74,11 @@ export type OffsetOrder = { readonly group: string; readonly term: number; reado
  */
 export interface TransactionState extends StampedProducer {
   readonly id: string
-  /** The previous producer id and epoch that may claim this epoch, after an epoch bump request or a timeout. */
+  /** The previous producer id and epoch, which may take over this epoch after an epoch bump request or a timeout. */
   readonly heir: ProducerEpoch | undefined
   readonly timeoutMs: number
   readonly status: TransactionStatus
-  /** Only an open transaction has queues and groups. */
+  /** The queues that the open transaction has added. Empty if no transaction is open. */
   readonly queues: readonly AddedQueue[]
   readonly groups: readonly string[]
   /** The consumer offsets of an open transaction. Its commit record has them too. */
@@ -91,15 +91,15 @@ export interface TransactionState extends StampedProducer {
   readonly changedMs: number
   /** The branches of an open transaction. */
   readonly participants: readonly Participant[]
-  /** Whether the transaction commits once its branches' votes are durable. The producer relies on that commit. */
+  /** Whether the transaction is certain to commit, and only waits until its branches' votes are durable. */
   readonly isCommitting?: boolean | undefined
-  /** Each broker group's last committed branch. Any other open branch that is not a participant counts as aborted. */
+  /** Each broker group's last committed branch. A branch in neither this list nor `participants` is aborted. */
   readonly commits?: readonly BranchCommit[] | undefined
   /** Branches that may still accept a fenced producer's records. No new epoch is granted until they end. */
   readonly unfenced?: readonly BranchName[] | undefined
-  /** The last epoch in which the producer has aborted branches. Their records may never have been synced. */
+  /** The last producer epoch in which a transaction with branches aborted. Its records may never have been synced. */
   readonly abortedEpoch?: number | undefined
-  /** The position of the last forwarded offset request, for each of a few consumer groups. */
+  /** The sequence of the last forwarded offset request per consumer group, to refuse requests that arrive late. */
   readonly orders?: readonly OffsetOrder[] | undefined
   /** Set if another broker group coordinates the id. `term` is the highest coordinator term received. */
   readonly branch?: { readonly term: number; readonly isPrepared: boolean } | undefined
@@ -130,7 +130,7 @@ export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
   write: stateJson,
   keyOf: ({ id }) => id,
   summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
-  // Ending records get priority: an open transaction blocks consumers, and so the freeing of a full disk.
+  // Prioritize records that end a transaction: an open one blocks consumers, so a full disk could not be freed.
   isEnding: (state) => state.status !== 'empty' && !mayGrow(state),
   checkSize: (state, bytes) => {
     if (mayGrow(state) && bytes > STATE_BYTES_MAX)

@@ -8,7 +8,7 @@ import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
 import type { TopicBatchFormats } from './topic-batch-formats.ts'
 
-/** The topics that Kafka clients have used at this broker group. Stored locally, as the keeper group may be down. */
+/** The topics that Kafka clients have used here, which must be pinned. Stored locally, as the keeper may be down. */
 export class UsedTopics {
   readonly table = new KeyedTable<true>({
     fileName: 'kafkaUsedTopics.json',
@@ -37,13 +37,13 @@ export class UsedTopics {
     })
     broker.catalogue.listen(() => {
       if (!broker.catalogue.isJoined) return
-      for (const topic of this.#unsaved) this.note(topic)
+      for (const topic of this.#unsaved) this.markUsed(topic)
       this.#unsaved.clear()
     })
   }
 
   /** Called when a Kafka client creates a topic, produces to it, or fetches from it. */
-  note(topic: string): void {
+  markUsed(topic: string): void {
     const { catalogue, role } = this.#broker
     if (!catalogue.isJoined) this.#unsaved.add(topic)
     if (!catalogue.isJoined || role.isSlave || this.#pinned.has(topic)) return
@@ -51,7 +51,7 @@ export class UsedTopics {
     if (this.pin(topic)) this.#pinned.add(topic)
   }
 
-  /** @returns false if the catalogue lacks the topic, as it does until it adopts a newly joined group's topics */
+  /** Pins a topic's partition numbers. @returns false if the catalogue does not have the topic yet */
   pin(topic: string): boolean {
     const { shared } = this.#broker.definitions
     if (!shared?.view.sharesOf(topic)) return false
@@ -59,7 +59,7 @@ export class UsedTopics {
     return true
   }
 
-  /** Lists the used topics, also those known only by whole batches, committed offsets or idempotent producers. */
+  /** Lists the topics that Kafka clients have used, also those inferred from batches, offsets or producers. */
   async list(): Promise<string[]> {
     const { host, producers, scope, topics } = this.#broker
     const slices = new WorkSlices(host.clock)

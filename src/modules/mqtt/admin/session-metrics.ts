@@ -51,7 +51,7 @@ export const sessionMetrics: readonly Metric<Source>[] = [
   counterByKind('refused', 'Publishes and wills of MQTT clients that were refused'),
 ]
 
-/** Defines a gauge that is 0 at replicas. They have the sessions too, which a cluster sum must not count twice. */
+/** Defines a gauge that is 0 at replicas, so that a sum over the cluster does not count their session copies. */
 function sessionGauge(name: string, help: string, field: keyof SessionCounts): Metric<Source> {
   return gauge(`ternmq_mqtt_${name}`, help, [], ({ broker }) => {
     const { queues } = broker

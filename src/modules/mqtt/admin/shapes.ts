@@ -1,4 +1,11 @@
-import { count, objectOf, text, time, undescribedFields, yesOrNo } from '../../../dashboard/api/fields.ts'
+import {
+  booleanField,
+  count,
+  objectOf,
+  text,
+  timeFields,
+  undescribedFields,
+} from '../../../dashboard/api/fields.ts'
 import { messageContent, tableFields } from '../../amqp/admin/shapes.ts'
 
 /** The schemas of the admin API's results about MQTT sessions and messages. */
@@ -22,27 +29,27 @@ export const sessionShapes = {
   MqttSession: objectOf({
     session: text('the client id'),
     state: text('connected or offline'),
-    ...time('since', 'when it entered this state'),
+    ...timeFields('since', 'when it entered this state'),
     ...undescribedFields(text, 'user', 'address', 'protocol', 'transport'),
     ...undescribedFields(count, 'keepAliveSeconds', 'subscriptions', 'inFlight'),
     expirySeconds: count('how long it outlasts its connection. Missing if it never expires'),
     backlog: count('stored messages, also those in flight'),
     bytes: count('of their bodies'),
     dropped: count('since the last restart or leader change'),
-    hasWill: yesOrNo(),
+    hasWill: booleanField(),
   }),
   MqttSubscription: objectOf({
     filter: text(),
     qos: count(),
-    isNoLocal: yesOrNo(),
-    keepsRetain: yesOrNo('Retain As Published'),
+    isNoLocal: booleanField(),
+    keepsRetain: booleanField('Retain As Published'),
     identifier: count('0: none'),
   }),
   SharedSubscription: objectOf({
     filter: text(),
     ...undescribedFields(count, 'members', 'connected', 'backlog'),
   }),
-  Disconnection: objectOf({ wasConnected: yesOrNo() }),
+  Disconnection: objectOf({ wasConnected: booleanField() }),
   RetainedBranch: objectOf({
     topicName: text('with all levels above it'),
     branch: text('the name, followed by a slash if there are messages below it'),
@@ -50,11 +57,11 @@ export const sessionShapes = {
     bodyBytes: count('of the message with this name, if there is one'),
   }),
   MqttMessage: objectOf({
-    ...time('received', 'when the broker received it'),
+    ...timeFields('received', 'when the broker received it'),
     topicName: text(),
     qos: count(),
-    isRetained: yesOrNo(),
+    isRetained: booleanField(),
     ...messageContent,
   }),
-  MqttPublish: objectOf({ isRouted: yesOrNo('whether it had a receiver') }),
+  MqttPublish: objectOf({ isRouted: booleanField('whether it had a receiver') }),
 }

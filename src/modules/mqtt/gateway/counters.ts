@@ -1,6 +1,6 @@
 import type { Reason } from './codec/mqtt-error.ts'
 
-/** The counters of a process's MQTT gateways. Messages that reach the sessions are counted there instead. */
+/** The connection counters of a process's MQTT gateways. `SessionTotals` counts the accepted messages. */
 export class MqttCounters {
   /** The number of connections that the broker has refused or closed, by reason. */
   readonly closed: Partial<Record<Reason, number>> = {}

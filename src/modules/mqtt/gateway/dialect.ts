@@ -2,7 +2,7 @@ import type { Dialect } from '../../../protocol/model/dialect.ts'
 import { replicasWithoutPort } from '../../../protocol/model/port-checks.ts'
 import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
 
-/** The start of the doctor's probe, before its mark: a CONNECT that is never completed, so it causes no error. */
+/** The prefix of `ternmq doctor`'s port probe: an incomplete CONNECT packet, so that the broker reports no error. */
 export const PROBE_PREFIX: Buffer = Buffer.from('\x10\x7fprobe', 'latin1')
 
 export const mqttDialect: Dialect = {

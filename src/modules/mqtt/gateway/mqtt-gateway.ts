@@ -19,7 +19,7 @@ import type { MqttParts } from './connection/parts.ts'
 import { sessionLimitsOf } from './settings.ts'
 import { SystemTopics } from './system-topics.ts'
 
-/** Logins rechecked per tick. Permits refuse a revoked login at once, so this only closes idle connections. */
+/** How many connections have their login rechecked per tick. Active clients lose a revoked login at once anyway. */
 const LOGIN_CHECKS_PER_TICK = 2000
 
 /** The most waiting clients to wake per turn. After a restart or a leader change, all devices may be waiting. */

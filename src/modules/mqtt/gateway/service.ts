@@ -40,7 +40,7 @@ export class MqttService implements Service {
     ),
   ]
   readonly #counters = new MqttCounters()
-  readonly #marks = new ProbeMarks()
+  readonly #probeMarks = new ProbeMarks()
   readonly #context: ServiceContext<MqttSettings>
   #files: DeviceFiles | undefined
 
@@ -57,7 +57,7 @@ export class MqttService implements Service {
     sessions.limits = sessionLimitsOf(this.#context.settings)
     if (sessions.bridge)
       sessions.bridge.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
-    // Start the gateway even at a group without an MQTT port, because offline sessions and wills need its permits.
+    // Start the gateway even without an MQTT port, because it provides the permissions of offline sessions and wills.
     const serving = (): void => {
       if (broker.catalogue.isJoined && sessions.isUsed) void this.#context.port.ensureGateway(true)
     }
@@ -78,7 +78,7 @@ export class MqttService implements Service {
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeDetectingConnection(connection, PROBE_PREFIX, this.#marks)
+    return new ProbeDetectingConnection(connection, PROBE_PREFIX, this.#probeMarks)
   }
 
   facts(): Record<string, string> {
@@ -87,7 +87,7 @@ export class MqttService implements Service {
     if (address === '') return {}
     return {
       [MQTT_ADDRESS_INFO]: address,
-      [MQTT_MARKS_INFO]: this.#marks.text,
+      [MQTT_MARKS_INFO]: this.#probeMarks.text,
       ...(warning && { [MQTT_WARNING_INFO]: warning }),
     }
   }

@@ -19,8 +19,8 @@ const PART_BITS = 10
 
 const BROADCAST_QUEUE = shapeOf(QUEUE_NAMESPACES.broadcasts, true)
 
-/** The delivery flag that stores `Routing.isLiteral` for a queued broadcast. `moreKeys` stores `Routing.from`. */
-const LITERAL = 8
+/** The delivery flag of a queued broadcast that skips filters with a leading wildcard (`Routing.isLiteral`). */
+const NO_WILDCARD_ROOT_FLAG = 8
 
 /** A broadcast's progress: the subscriber partitions below `partEnd` have got the message with this id. */
 type Progress = [id: number, partEnd: number]
@@ -37,7 +37,7 @@ export class Broadcasts implements JournaledState, Receiver {
   /** For each publisher, the id of its last message in the broadcast queue. */
   readonly #lastIds = new Map<string | undefined, number>()
   #source: { readonly queue: Queue; readonly subscription: Subscription } | undefined
-  /** Queued messages below this id are from an earlier leader, with unknown publishers. 0 once they are done. */
+  /** Queued broadcasts below this id are from an earlier leader, with unknown publishers. 0 once all are sent. */
   #inheritedEnd = 0
   #progress: Progress | undefined
   #delivery: Delivery | undefined
@@ -75,7 +75,7 @@ export class Broadcasts implements JournaledState, Receiver {
     const firsts = table.filters.match(message.key, routing.isLiteral)
     const isWide = table.filters.count > ROUTES_MAX && hasManyPersistent(firsts) && !engine.refusal
     if (isWide || (firsts.length > 0 && this.mayHaveQueuedFrom(routing.from))) {
-      this.#defer(message, note, routing)
+      this.#enqueueBroadcast(message, note, routing)
       return isWide ? ROUTES_MAX : 1
     }
     for (const first of firsts)
@@ -116,11 +116,11 @@ export class Broadcasts implements JournaledState, Receiver {
     return queue
   }
 
-  #defer(message: QueueMessage, note: number, { from, isLiteral, shelf }: Routing): void {
+  #enqueueBroadcast(message: QueueMessage, note: number, { from, isLiteral, shelf }: Routing): void {
     const queues = shelf ? [this.#ensureQueue(), shelf] : [this.#ensureQueue()]
     message.moreKeys = from === undefined ? NO_KEYS : [from]
     try {
-      this.#parts.engine.publish(message, queues, [note + (isLiteral ? LITERAL : 0), note])
+      this.#parts.engine.publish(message, queues, [note + (isLiteral ? NO_WILDCARD_ROOT_FLAG : 0), note])
     } finally {
       message.moreKeys = NO_KEYS
     }
@@ -147,7 +147,7 @@ export class Broadcasts implements JournaledState, Receiver {
     const routing = {
       from: moreKeys[0],
       shelf: undefined,
-      isLiteral: (note & LITERAL) !== 0,
+      isLiteral: (note & NO_WILDCARD_ROOT_FLAG) !== 0,
       isChecked: false,
     }
     message.moreKeys = NO_KEYS
@@ -156,7 +156,7 @@ export class Broadcasts implements JournaledState, Receiver {
       let routes: Route[] = []
       for (; partEnd < parts.length && routes.length < ROUTES_PER_STEP; partEnd++)
         if (parts[partEnd]) routes = routes.concat(parts[partEnd] ?? [])
-      while (!this.#send(message, note & ~LITERAL, routing, routes)) yield true
+      while (!this.#send(message, note & ~NO_WILDCARD_ROOT_FLAG, routing, routes)) yield true
       this.#progress = [id, partEnd]
       engine.define(this.kind, JSON.stringify(this.#progress))
       yield false
@@ -165,7 +165,7 @@ export class Broadcasts implements JournaledState, Receiver {
     if (this.#lastIds.get(routing.from) === id) this.#lastIds.delete(routing.from)
   }
 
-  /** Partitions the matching subscriptions, in steps. One that is removed meanwhile still links to its successor. */
+  /** Splits the matching subscriptions into hash partitions, in steps. They may be removed meanwhile. */
   *#partitioning(name: string, isLiteral: boolean): Generator<boolean, (Route[] | undefined)[]> {
     const parts = new Array<Route[] | undefined>(2 ** PART_BITS)
     let count = 0

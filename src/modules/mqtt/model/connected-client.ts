@@ -27,7 +27,7 @@ export interface ClientParts extends DeliveryParts {
   ended(session: Session, cause: EndCause): void
 }
 
-/** Handles one connection's requests to its session. Inheritance keeps it one object, as there can be very many. */
+/** Handles one connection's requests to its session. It extends the sender, to save an object per connection. */
 export class ConnectedClient extends SessionSender<ClientParts> implements SessionClient, Sender {
   readonly clientId: string
   readonly user: string

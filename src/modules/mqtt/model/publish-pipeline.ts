@@ -30,7 +30,7 @@ interface PublishPipelineParts extends DeliveryParts {
 /** The entry point for new MQTT messages. It checks each one, stores it if retained, and routes it. */
 export class PublishPipeline {
   readonly tails = new Set<MessageTail>()
-  /** The publish outcome flags that the bridge returned for the last message. */
+  /** The flags from bridging the last message to other protocols. They decide whether its ack waits for a sync. */
   outcome = 0
   readonly #parts: PublishPipelineParts
   #copiesLeft = COPIES_PER_TURN
@@ -40,7 +40,7 @@ export class PublishPipeline {
     this.#parts = parts
   }
 
-  /** Whether this turn's budget of copies is used up. */
+  /** Whether this turn's budget of message copies for subscribers is used up. */
   get isBusy(): boolean {
     return this.#copiesLeft <= 0
   }
@@ -108,7 +108,7 @@ export class PublishPipeline {
 
   #route(message: QueueMessage, note: number, routing: Routing): boolean {
     const count = this.#parts.broadcasts.route(message, note, routing)
-    // A single copy needs no charge, because the transport limits the number of messages per turn.
+    // Only a fan-out counts against the turn's budget, because the transport already limits the messages per turn.
     if (count > 1) this.charge(count)
     if (this.tails.size > 0)
       for (const { filter, visit } of this.tails) if (matches(filter, message.key)) visit(message, note)

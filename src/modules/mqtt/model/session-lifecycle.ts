@@ -8,7 +8,7 @@ import { type ConnectRequest, type EndCause, NO_EXPIRY_SECONDS, type SessionLink
 import { firstLevelOf, withoutSharePrefix } from './types/names.ts'
 import type { Wills } from './wills.ts'
 
-/** Returning clients' wills may exceed the memory limit by this factor, so they can still read their backlogs. */
+/** A resumed session's will may exceed the memory limit by this factor, so its client can still drain its backlog. */
 const RETURNING_CLIENT_MEMORY_FACTOR = 1.125
 
 /** Creates, resumes and ends MQTT sessions at the serving broker. */
@@ -25,7 +25,7 @@ export class SessionLifecycle {
   connect(request: ConnectRequest, link: SessionLink): ConnectedClient {
     const { backlogs, subscriptions, table, totals, wheel } = this.#parts
     const { clientId, expirySeconds } = request
-    this.#check(request)
+    this.#checkConnectRequest(request)
     const resumed = this.#replaceConnection(request)
     const session = resumed ?? table.create(clientId, expirySeconds > 0)
     const queue = backlogs.find(session)
@@ -72,7 +72,7 @@ export class SessionLifecycle {
     })
   }
 
-  /** Disconnects, in steps, the clients that have a filter with one of these first levels. */
+  /** Disconnects, in steps, the clients that subscribe to a filter whose first topic level is in `firstLevels`. */
   *disconnecting(firstLevels: ReadonlySet<string>): Steps {
     for (const client of [...this.clients.values()]) {
       yield* forEachInSteps(client.session.subscriptions(), ({ name }) => {
@@ -83,7 +83,7 @@ export class SessionLifecycle {
     }
   }
 
-  #check(request: ConnectRequest): void {
+  #checkConnectRequest(request: ConnectRequest): void {
     const { engine, pipeline, table } = this.#parts
     const { clientId, expirySeconds, permit, will } = request
     const session = table.find(clientId)

@@ -125,7 +125,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return table.count + retained.count + this.#wills.memoryBytes > 0
   }
 
-  /** The publish outcome flags that the bridge returned for the last `publish`. */
+  /** The flags from bridging the last published message. They decide whether its ack waits for a sync. */
   get outcome(): number {
     return this.#pipeline.outcome
   }
@@ -165,7 +165,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
     if (this.#parts.engine.isServing) this.#pipeline.announce(message)
   }
 
-  /** Whether `deliver` would find a subscriber. */
+  /** Whether an MQTT topic name has a subscriber. @param isLiteral skips filters that begin with a wildcard */
   hasMatch(name: string, isLiteral: boolean): boolean {
     return this.#parts.table.filters.hasMatch(name, isLiteral)
   }
@@ -195,7 +195,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return client !== undefined
   }
 
-  /** Disconnects, in time slices, the clients that have a filter with one of these first levels. */
+  /** Disconnects, in time slices, the clients with a filter whose first topic level is in `firstLevels`. */
   disconnectSubscribers(firstLevels: ReadonlySet<string>): void {
     void this.#parts.engine.runInSlices(this.#lifecycle.disconnecting(firstLevels))
   }

@@ -35,7 +35,7 @@ export class Subscriptions {
     if (isNew && !this.#hasRoom(session, filter)) return 'overLimit'
     if (!permit.maySubscribe(withoutSharePrefix(filter))) return 'denied'
     if (setup.bridge?.admitFilter(withoutSharePrefix(filter), permit) === false) return 'denied'
-    const subscription = table.filters.ensure(session, filter)
+    const subscription = table.filters.findOrAdd(session, filter)
     subscription.grant = packSubscriptionOptions(options)
     if (isShared(filter)) this.#joinShare(subscription)
     else if (options.retainHandling <= Number(isNew) && this.#mayHaveRetained(filter)) {

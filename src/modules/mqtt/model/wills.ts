@@ -21,7 +21,7 @@ class StoredWill implements Timed {
   readonly clientId: string
   readonly text: string
   delayMs: number
-  /** When the connection was lost (`QueueEngine.nowMs`); 0 if no broker has seen the loss. */
+  /** When the connection was lost (`QueueEngine.nowMs`); 0 if no broker has noticed a disconnect. */
   lostMs = 0
   /** The client's permit. Undefined if the client was connected to an earlier leader. */
   permit: SessionPermit | undefined
@@ -46,7 +46,7 @@ export class Wills implements JournaledState {
   memoryBytes = 0
   readonly #parts: BaseParts
   readonly #pipeline: PublishPipeline
-  readonly #all = new Map<string, StoredWill>()
+  readonly #willsByClientId = new Map<string, StoredWill>()
   /** The wills that are due, and only wait for processing time or for the store. */
   readonly #dueWills = new Set<StoredWill>()
   #isPublishing = false
@@ -58,13 +58,13 @@ export class Wills implements JournaledState {
   }
 
   has(clientId: string): boolean {
-    return this.#all.has(clientId)
+    return this.#willsByClientId.has(clientId)
   }
 
   add(request: ConnectRequest): void {
     const { clientId, expirySeconds, permit, will } = request
     if (!will) return
-    // Drop only the will, as Mosquitto does. Check it now, because a broker without the MQTT port could not later.
+    // Drop a forbidden will but accept the client, as Mosquitto does. A later leader may be unable to check it.
     if (!permit.mayPublish(will.message.key)) {
       this.#pipeline.refuse('denied', request)
       this.#parts.log.warn({ clientId }, 'a client may not publish its will; dropping the will')
@@ -88,7 +88,7 @@ export class Wills implements JournaledState {
   /** Starts the will delay after a lost connection. @param expirySeconds the time until the session ends */
   onConnectionLost(clientId: string, expirySeconds: number): void {
     const { engine, wheel } = this.#parts
-    const will = this.#all.get(clientId)
+    const will = this.#willsByClientId.get(clientId)
     if (!will) return
     will.lostMs = engine.nowMs
     will.delayMs = Math.min(will.delayMs, 1000 * expirySeconds)
@@ -104,7 +104,7 @@ export class Wills implements JournaledState {
    * @throws MqError busy
    */
   onReconnect(clientId: string, endsSession: boolean): void {
-    const will = this.#all.get(clientId)
+    const will = this.#willsByClientId.get(clientId)
     const isDue = will && will.lostMs > 0 && (endsSession || this.#dueWills.has(will))
     const error = isDue ? this.#publish(will) : undefined
     if (error?.kind === 'busy') throw error
@@ -116,7 +116,7 @@ export class Wills implements JournaledState {
   /** Postpones a will by the grace period, because the broker itself has ended the connection. */
   suspend(clientId: string): void {
     const { engine, setup, wheel } = this.#parts
-    const will = this.#all.get(clientId)
+    const will = this.#willsByClientId.get(clientId)
     if (!will) return
     const leftMs = will.delayMs - (will.lostMs > 0 ? Math.max(engine.nowMs - will.lostMs, 0) : 0)
     wheel.set(will, Math.max(leftMs, setup.limits.willGraceMs))
@@ -124,7 +124,7 @@ export class Wills implements JournaledState {
 
   /** Starts the grace period for the wills of an earlier leader's clients, in steps. */
   suspendingInherited(): Steps {
-    return forEachInSteps(this.#all.values(), ({ clientId, permit }) => {
+    return forEachInSteps(this.#willsByClientId.values(), ({ clientId, permit }) => {
       if (!permit) this.suspend(clientId)
     })
   }
@@ -137,24 +137,24 @@ export class Wills implements JournaledState {
   }
 
   clear(): void {
-    for (const will of this.#all.values()) this.#parts.wheel.cancel(will)
+    for (const will of this.#willsByClientId.values()) this.#parts.wheel.cancel(will)
     this.memoryBytes = 0
-    this.#all.clear()
+    this.#willsByClientId.clear()
     this.#dueWills.clear()
   }
 
   *checkpointItems(): Generator<string> {
-    for (const will of this.#all.values()) yield textOf(will)
+    for (const will of this.#willsByClientId.values()) yield textOf(will)
   }
 
   #put(will: StoredWill): void {
-    this.#all.set(will.clientId, will)
+    this.#willsByClientId.set(will.clientId, will)
     this.memoryBytes += WILL_BYTES + will.text.length
   }
 
   #remove(clientId: string): StoredWill | undefined {
-    const will = this.#all.get(clientId)
-    this.#all.delete(clientId)
+    const will = this.#willsByClientId.get(clientId)
+    this.#willsByClientId.delete(clientId)
     if (will) this.memoryBytes -= WILL_BYTES + will.text.length
     return will
   }

@@ -24,8 +24,8 @@ export const rocketmqMonitor: FeatureFactory<MetricsFeature & DrainFeature> = {
     ],
     isOrdered: (topic) => isConsumedInOrder(broker, topic),
     topicRemains: ({ config, name }, search) =>
-      isLiteParent(config) ? liteRemains(broker, name, search) : undefined,
-    waitingRemains: () => waitingRemains(broker),
+      isLiteParent(config) ? countLiteBacklog(broker, name, search) : undefined,
+    waitingRemains: () => describePendingMessages(broker),
   }),
 }
 
@@ -39,8 +39,8 @@ function isConsumedInOrder(broker: Broker, topic: string): boolean {
   )
 }
 
-/** @returns the consumer groups of the lite topics */
-async function liteRemains(broker: Broker, topic: string, search: RemainsSearch): Promise<string[]> {
+/** Counts a parent topic's unread lite messages, which block a drain. @returns the lite topics' consumer groups */
+async function countLiteBacklog(broker: Broker, topic: string, search: RemainsSearch): Promise<string[]> {
   const { lite } = broker.feature(rocketmqModel)
   const bound = broker.groups
     .configs()
@@ -62,7 +62,7 @@ async function liteRemains(broker: Broker, topic: string, search: RemainsSearch)
   return bound
 }
 
-async function waitingRemains(broker: Broker): Promise<string[]> {
+async function describePendingMessages(broker: Broker): Promise<string[]> {
   const { transactions } = broker.feature(rocketmqModel)
   const delayed = (await pendingLevelsOf(broker)).reduce(
     (sum, { next, queue }) => sum + queue.maxOffset - next,

@@ -28,7 +28,7 @@ export function isGrpcCall(headers: Http2Headers): boolean {
 }
 
 /** Returns the total length of the header values, an upper bound on the memory that a stream keeps for them. */
-export function lengthOf(headers: Http2Headers): number {
+export function headersLengthOf(headers: Http2Headers): number {
   let length = 0
   for (let index = 0; index < headers.length; index++) length += headers[index]?.length ?? 0
   return length

@@ -29,7 +29,7 @@ export function addressesFor(
   const { addresses } = route
   const [first] = addresses
   if (!first || addresses.length === 1 || !WITHOUT_FAILOVER.has(language)) return addresses
-  // Prefer the member that the client is connected to: if that one fails, the client gets no new route anyway.
+  // List the Raft member that the client is connected to first: if it fails, the client gets no new route anyway.
   const own = addresses.find(({ host, port }) => host === local?.host && port === local.port)
   if (!isEarlyNodeClient(language, version) || first.host.includes(':'))
     return [own ?? route.running ?? first]
@@ -41,7 +41,7 @@ export function addressesFor(
 
 /**
  * Drops one address if the list equals the client's configured list. Clients keep one connection per list, so a hanging
- * member would also block the next route lookup. Two members still survive one failure.
+ * Raft member would then block route lookups too. The remaining two still survive one failure.
  */
 export function distinctFromAccessPoint(
   accessPoint: readonly Endpoint[],

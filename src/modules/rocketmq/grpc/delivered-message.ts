@@ -58,7 +58,7 @@ export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Dra
     messageGroup: properties.get(PropertyName.SHARDING_KEY),
     liteTopic: properties.get(LITE_TOPIC_PROPERTY),
     traceContext: properties.get(PropertyName.TRACE_CONTEXT),
-    deadLetterQueue: originOf(properties),
+    deadLetterQueue: deadLetterOriginOf(properties),
     priority: priority === undefined ? undefined : Number(priority) | 0,
   }
   return { topic: { name: delivery.topic }, userProperties, systemProperties, body }
@@ -77,7 +77,7 @@ function plainBodyOf({ body, sysFlag }: MessageExt): Buffer | undefined {
   }
 }
 
-function originOf(properties: MessageExt['properties']): DeadLetterQueue | undefined {
+function deadLetterOriginOf(properties: MessageExt['properties']): DeadLetterQueue | undefined {
   const topic = properties.get(PropertyName.DLQ_ORIGIN_TOPIC)
   const messageId = properties.get(PropertyName.DLQ_ORIGIN_MESSAGE_ID)
   return topic === undefined || messageId === undefined ? undefined : { topic, messageId }

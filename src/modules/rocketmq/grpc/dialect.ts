@@ -4,7 +4,7 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../../protocol/model/dialect.ts'
 import { grpcChecks } from './doctor-checks.ts'
 
-/** How tools treat 5.x clients: like RocketMQ's other clients, except for the hash from message group to queue. */
+/** How tools treat 5.x clients: like remoting clients, but with another hash from message group to queue. */
 export const grpcDialect: Dialect = {
   name: 'grpc',
   title: '5.x',

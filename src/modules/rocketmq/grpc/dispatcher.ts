@@ -97,13 +97,13 @@ export class Dispatcher implements TelemetryOwner {
     this.#parts.sessions.closed(stream)
   }
 
-  /** Whether to refuse a new call. Open calls get half of the memory, so other clients' large requests still fit. */
+  /** Whether to refuse a new call for lack of memory. Open calls may use only half, so large requests still fit. */
   #lacksMemory(connection: GrpcConnection): boolean {
     const areMany = 2 * this.#callCount * STREAM_BYTES > this.#parts.budget.memory.limitBytes
     return (areMany && connection.streamCount >= GUARANTEED_CALLS) || connection.hasUsedItsShare
   }
 
-  /** @param service undefined for the Telemetry call */
+  /** Begins a gRPC call on a stream. @param service undefined for the Telemetry call */
   #beginCall(connection: GrpcConnection, stream: Http2Stream, service: MethodService | undefined): void {
     let caller: GrpcCaller
     let refusal: unknown
@@ -196,7 +196,7 @@ function entriesOf<Kind extends Call>(handlers: Handlers<Kind>): [MethodName, Ha
   return Object.entries(handlers) as [MethodName, Handler<unknown, Kind>][]
 }
 
-/** @throws AccessDenied; Refusal for an invalid name */
+/** Checks the caller's permissions for a request. @throws AccessDenied; Refusal for an invalid name */
 function authorize(caller: GrpcCaller, handler: Handler<unknown, never>, request: unknown): void {
   try {
     caller.admit(handler, request)

@@ -36,7 +36,7 @@ export function reportedAddressOf(
 
 /**
  * Returns a broker's gRPC address in its internal network. Undefined if it has only the advertised address.
- * @param direct see `BrokerSettings`
+ * @param direct the broker's internal address
  */
 export function directGrpcOf(
   direct: Endpoint | undefined,
@@ -56,8 +56,8 @@ export function reportedDirectAddressOf(
 }
 
 /**
- * Returns a Raft group's gRPC addresses, as its leader sees them. Clients reconnect when the list changes, so a member
- * whose process has ended stays listed. A silent or slow member is dropped, because clients would wait for it.
+ * Returns a Raft group's gRPC addresses, as its leader sees them. Clients reconnect when the list changes, so a stopped
+ * member stays listed. A hanging or slow member is dropped, because clients would wait for it.
  */
 export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
   const others = nodes.filter(

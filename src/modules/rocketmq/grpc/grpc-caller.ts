@@ -39,7 +39,7 @@ export class GrpcCaller extends Caller implements Peer {
     this.version = version
   }
 
-  /** @throws AccessDenied */
+  /** Verifies the call's signature, and sets the caller's user. @throws AccessDenied */
   authenticate(authority: Authority, { authorization, dateTime }: Signature): void {
     const [, accessKey, hex = ''] = AUTHORIZATION.exec(authorization) ?? []
     if (accessKey === undefined || dateTime === '')
@@ -48,7 +48,7 @@ export class GrpcCaller extends Caller implements Peer {
     const expected = createHmac('sha1', principal?.secret ?? '')
       .update(dateTime)
       .digest()
-    // Use one error for both cases, so that the response does not reveal whether the access key exists.
+    // Use the same error for a wrong signature and an unknown access key, so as not to reveal which keys exist.
     if (!timingSafeEqual(expected, Buffer.from(hex, 'hex')) || !principal)
       throw this.deny('check signature failed: the access key or the secret is wrong')
     this.logIn(principal)

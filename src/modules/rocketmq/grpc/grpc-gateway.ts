@@ -73,7 +73,7 @@ export class GrpcGateway implements Gateway {
     return [...this.#server.connections.values()].every(({ isIdle }) => isIdle)
   }
 
-  /** Serves a connection that has not been started, if the budget admits it. */
+  /** Serves a newly accepted connection, if the connection budget has room. */
   accept(connection: Connection): void {
     this.#server.accept(connection)
   }

@@ -7,7 +7,7 @@ import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
 import {
   failureHeaders,
   failureTrailers,
-  lengthOf,
+  headersLengthOf,
   RESPONSE_HEADERS,
   SUCCESS_TRAILERS,
 } from './call-headers.ts'
@@ -20,13 +20,13 @@ const PREFIX_BYTES = 5
 /** Approximate memory of an open stream. */
 export const STREAM_BYTES = 4096
 
-const LACK_OF_MEMORY = 'connectionMemoryBytes is used up: make fewer calls at once, or raise it'
+const LACK_OF_MEMORY_TEXT = 'connectionMemoryBytes is used up: make fewer calls at once, or raise it'
 
 /** Reads and writes the framed messages of one gRPC call, and counts their memory (docs/protocol/grpc.md). */
 export abstract class GrpcStream implements StreamListener {
   readonly connection: Http2Connection
   readonly #stream: Http2Stream
-  /** The prefix bytes received so far, as one number, and their count. */
+  /** The bytes of the gRPC message prefix received so far, as one number. `#prefixAt` is their count. */
   #prefix = 0
   #prefixAt = 0
   /** The buffer for the incoming message, the message's size, and the bytes received so far. */
@@ -35,7 +35,7 @@ export abstract class GrpcStream implements StreamListener {
   #messageAt = 0
   #largeRequest: LargeRequest | undefined
   #awaitsMemory = false
-  /** Monotonic time since the stream waits for the client to send or read. Undefined until `endIfLate` notices. */
+  /** Monotonic time since which the stream has waited for the client to send or read. Set by the next timeout check. */
   #waitsSinceMs: number | undefined
   #heldBytes = 0
   /** Reference count: the stream itself, plus work that still uses its messages. */
@@ -50,7 +50,7 @@ export abstract class GrpcStream implements StreamListener {
     this.connection = connection
     this.#stream = stream
     this.#waitsSinceMs = connection.lastActiveMs
-    this.chargeMemory(STREAM_BYTES + lengthOf(stream.headers))
+    this.chargeMemory(STREAM_BYTES + headersLengthOf(stream.headers))
     connection.countStreams(1)
     stream.listener = this
   }
@@ -85,12 +85,12 @@ export abstract class GrpcStream implements StreamListener {
   /** Whether to read a message of this size. Must end the response if it returns false. */
   protected abstract accepts(bytes: number): boolean
 
-  /** Called with each message. Its bytes stay counted until `chargeMemory` is called with their negative number. */
+  /** Called with each message. The subclass must free its memory later, by `chargeMemory` with the negated size. */
   protected abstract received(message: Buffer): void
 
   abstract inputEnded(): void
 
-  /** @param isComplete whether the whole response was sent */
+  /** Called when the stream has closed. @param isComplete whether the whole response was sent */
   protected abstract closed(isComplete: boolean): void
 
   /**
@@ -188,7 +188,7 @@ export abstract class GrpcStream implements StreamListener {
     if (!this.#isReading || !this.accepts(bytes)) return end
     this.#messageBytes = bytes
     this.#messageAt = 0
-    if (bytes === 0) this.#completed(NO_BYTES)
+    if (bytes === 0) this.#onMessageComplete(NO_BYTES)
     else if (at + bytes > end && this.connection.hasUsedItsShare) this.#failForMemory()
     else if (bytes > SMALL_ITEM_BYTES) this.#awaitMemory(bytes)
     else this.#grow(bytes)
@@ -203,7 +203,7 @@ export abstract class GrpcStream implements StreamListener {
     this.#largeRequest = { bytes, admitted }
     this.connection.admitLarge(this.#largeRequest)
     if (this.#message || !this.#isReading) return
-    // While the stream waits for memory, the client can still fill its flow-control window.
+    // Buffer one flow-control window, because the client can still send that much while the stream waits for memory.
     this.#grow(STREAM_WINDOW_BYTES)
     this.#awaitsMemory = true
     this.#stream.closeWindow()
@@ -226,19 +226,19 @@ export abstract class GrpcStream implements StreamListener {
     if (this.#messageAt === this.#messageBytes) {
       this.#message = undefined
       this.#releaseLargeRequest()
-      this.#completed(message)
+      this.#onMessageComplete(message)
     } else if (from + copiedBytes < end) this.#failForMemory()
     return from + copiedBytes
   }
 
-  #completed(message: Buffer): void {
+  #onMessageComplete(message: Buffer): void {
     this.#waitsSinceMs = undefined
     this.received(message)
   }
 
   #failForMemory(): void {
     logLackOfMemory(this.connection)
-    this.fail(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY)
+    this.fail(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY_TEXT)
   }
 
   #endWait(): void {
@@ -263,7 +263,7 @@ export abstract class GrpcStream implements StreamListener {
 /** Ends a call at once, because its connection has used its share of the memory. */
 export function refuseForMemory(connection: Http2Connection, stream: Http2Stream): void {
   logLackOfMemory(connection)
-  stream.refuse(failureHeaders(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY))
+  stream.refuse(failureHeaders(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY_TEXT))
   connection.countRefusal()
 }
 

@@ -18,7 +18,7 @@ import type { ReceiveCalls } from './receive/receive.ts'
 import type { RouteCalls } from './routes.ts'
 import { endTransaction } from './send/end-transaction.ts'
 import { recallMessage } from './send/recall.ts'
-import { type SendCalls, topicOfAll } from './send/send.ts'
+import { commonTopicOf, type SendCalls } from './send/send.ts'
 import { parseTransactionId } from './send/transaction-id.ts'
 import { OK } from './status.ts'
 import { StatusOnly, type StreamCall } from './stream-call.ts'
@@ -29,10 +29,10 @@ export type RequestOf<Name extends MethodName> = ReturnType<(typeof methods)[Nam
 /** Handles the calls of one gRPC method. If any function throws, the error becomes the response. */
 export interface Handler<Request, Kind extends Call> extends Operation<Request> {
   permissions(request: Request): readonly Access[]
-  /** Audit log name, set for a lookup whose refusals are logged. The protocol has no admin calls to log. */
+  /** The method's name in the audit log. Set only for lookups whose refusals are logged. */
   readonly lookup?: string
   handle(request: Request, call: Kind, raw: RawRequest): void | Promise<void>
-  /** Returns the broker that stores the message to which a call refers. Default, and if unknown: this broker. */
+  /** Returns the broker that stores the message to which a call refers. Without a result, the call stays here. */
   ownerOf?(request: Request): {
     readonly brokerName: string | undefined
     readonly topic: Resource | undefined
@@ -60,7 +60,7 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
   return {
     SendMessage: {
       skipsBarrier: true,
-      permissions: ({ messages }) => sendPermissions(topicOfAll(messages)),
+      permissions: ({ messages }) => sendPermissions(commonTopicOf(messages)),
       handle: (request, call, raw) => sends.send(request, call, raw),
     },
     EndTransaction: {
@@ -152,7 +152,7 @@ export function settingsAccesses({ publishing, subscription }: Settings): Access
   ]
 }
 
-/** Sending to a group's topic also requires `Sub`, as with remoting: `Pub` on a group is for transactional ids. */
+/** The permissions for a send. A group's retry or dead-letter topic also requires `Sub`, as with remoting. */
 function sendPermissions(topic: string): Access[] {
   const access = topicAccess(topic, ['Pub'])
   return access.resource.type === 'Group' ? [access, topicAccess(topic, ['Sub'])] : [access]

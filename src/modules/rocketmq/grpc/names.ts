@@ -22,7 +22,7 @@ export function topicOf(resource: Resource | undefined): string {
   throw new Refusal(Code.ILLEGAL_TOPIC, `${name} is a system topic, which gRPC clients cannot use`)
 }
 
-/** @throws Refusal */
+/** Returns the validated name of a consumer group. @throws Refusal */
 export function groupOf(resource: Resource | undefined): string {
   const name = checkedName(resource, checkGroup, Code.ILLEGAL_CONSUMER_GROUP)
   if (!hasSystemPrefix(name)) return name

@@ -58,7 +58,7 @@ export const grpc: Protocol<typeof settings> = {
     usual: { port: 8081, holders: "another TernMQ (its grpcServerPort) or RocketMQ's proxy" },
     defaultTls: { alpn: ['h2'] },
     isLazy: true,
-    // Later brokers cannot use consecutive ports, because those after 8081 are for HTTP.
+    // Further brokers in the process use their main port plus 2, because the ports after 8081 are for HTTP.
     brokerDistance: 2,
     shown: { separator: ';', hint: 'for 5.x clients', logField: 'grpcEndpoints' },
   },

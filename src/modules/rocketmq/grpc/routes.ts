@@ -32,7 +32,7 @@ const ANY_QUEUE = -1
 /** Maximum receive loops per broker for a FIFO group. Each keeps a stream open, and streams are limited. */
 const FIFO_LOOPS_MAX = 64
 
-/** Longest gap between the route lookups of one client refresh; the connection is then considered unused. */
+/** A route lookup connection counts as unused after this time without a lookup. */
 const LOOKUP_GAP_MS = 200
 
 /**
@@ -110,7 +110,7 @@ export class RouteCalls {
     this.#closeLookupConnection(call, readable, request.endpoints)
   }
 
-  /** @throws Refusal, and as `require` */
+  /** Looks up a topic's brokers for a client. @throws Refusal, and as `require` */
   async #lookUp(topic: string, call: StreamCall): Promise<readonly BrokerRoute[]> {
     const { key } = call.caller
     if (this.#waiting.countOf(key) >= CLIENT_LOOKUPS_MAX)
@@ -127,9 +127,8 @@ export class RouteCalls {
   }
 
   /**
-   * Closes the lookup connection once it is unused. Clients keep a silent connection for minutes, but give up
-   * connecting within seconds. With a new connection, a client whose Raft member hangs gets a route without it
-   * (decision 0040).
+   * Closes a route lookup connection once it is unused. Clients wait minutes on an open connection to a hanging Raft
+   * member, but give up a new one within seconds, and then get a route from another member.
    */
   #closeLookupConnection(
     { caller, connection }: StreamCall,

@@ -17,9 +17,9 @@ import type { ForwardedCall, GrpcSettings } from './grpc-parts.ts'
 /** The gRPC service of one process. It answers other brokers and `ternmq doctor` without loading the gateway. */
 export class GrpcService implements Service {
   readonly #context: ServiceContext<GrpcSettings>
-  readonly #marks = new ProbeMarks()
+  readonly #probeMarks = new ProbeMarks()
   #ownRoute: OwnRoute | undefined
-  /** The newest gateway of the opened broker. */
+  /** The most recently created gateway. It handles the calls that other brokers forward. */
   #gateway: GrpcGateway | undefined
 
   constructor(context: ServiceContext<GrpcSettings>) {
@@ -46,7 +46,7 @@ export class GrpcService implements Service {
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeDetectingConnection(connection, GRPC_PROBE_PREFIX, this.#marks)
+    return new ProbeDetectingConnection(connection, GRPC_PROBE_PREFIX, this.#probeMarks)
   }
 
   reportedAddresses({ settings }: Broker): ReportedAddresses {
@@ -59,7 +59,7 @@ export class GrpcService implements Service {
   facts(): Record<string, string> {
     const { address, offReason = '' } = this.#context.port
     const state = address === '' ? { [GRPC_OFF_INFO]: offReason } : { [GRPC_ADDRESS_INFO]: address }
-    return { [GRPC_MARKS_INFO]: this.#marks.text, ...state }
+    return { [GRPC_MARKS_INFO]: this.#probeMarks.text, ...state }
   }
 
   #portsOf(broker: Broker, cluster: Cluster): GrpcPorts | undefined {

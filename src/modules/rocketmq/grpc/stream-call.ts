@@ -65,7 +65,7 @@ export class StreamCall extends GrpcStream implements Call, ReadyWork {
     this.refuse(error)
   }
 
-  /** Calls `send` once the call's changes are committed, so that the response may be sent. */
+  /** Calls `send` once the changes that this gRPC call has made are committed. */
   whenCommitted(send: () => void): void {
     this.markInFlight()
     this.caller.afterCommit(this.#service.operation, () => {

@@ -2,7 +2,7 @@ import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../../protocol/model/dialect.ts'
 
-/** How tools treat RocketMQ's remoting clients, which use names and messages as they are stored. */
+/** The naming rules and partitioner that tools use for remoting clients, whose names and messages need no mapping. */
 export const rocketmqDialect: Dialect = {
   name: 'rocketmq',
   title: 'RocketMQ',

@@ -22,7 +22,11 @@ it('an isolated NameServer closes only the connections of official clients, and 
       end: () => void open.delete(name),
     } as RemotingConnection
     open.set(name, connection)
-    if (code) namesrv.note(connection, { code, optionalText: (key: string) => fields[key] } as HeaderScan)
+    if (code)
+      namesrv.classifyConnection(connection, {
+        code,
+        optionalText: (key: string) => fields[key],
+      } as HeaderScan)
   }
   connect('silent')
   connect('java', RequestCode.GET_ROUTEINFO_BY_TOPIC)

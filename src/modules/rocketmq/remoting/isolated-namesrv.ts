@@ -9,7 +9,7 @@ const ISOLATED_CHECK_MS = 100
 const NORMAL_CHECK_MS = 1000
 
 /** Time within which a broker or tool sends its first request on a new connection. */
-const SILENT_MS_MAX = 300
+const FIRST_REQUEST_MS_MAX = 300
 
 /**
  * Closes official clients' connections while a NameServer is isolated, because only that makes them switch NameServers.
@@ -31,7 +31,7 @@ export class IsolatedNamesrv {
   }
 
   /** Classifies a connection by its request. Called for each request. */
-  note(connection: RemotingConnection, header: HeaderScan): void {
+  classifyConnection(connection: RemotingConnection, header: HeaderScan): void {
     if (!this.#staysOpen.get(connection))
       this.#staysOpen.set(
         connection,
@@ -52,7 +52,7 @@ export class IsolatedNamesrv {
     if (!isIsolated) return
     const nowMs = this.#clock.monoMs()
     for (const connection of this.#connections())
-      if (!(this.#staysOpen.get(connection) ?? nowMs - connection.lastActiveMs < SILENT_MS_MAX))
+      if (!(this.#staysOpen.get(connection) ?? nowMs - connection.lastActiveMs < FIRST_REQUEST_MS_MAX))
         connection.end()
   }
 }

@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { Endpoint, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { NameServer } from '../../../nameserver/name-server.ts'
-import { NAMESRV_WAITS } from '../../../protocol/catalogue/status.ts'
+import { NAMESRV_WAITING_TEXT } from '../../../protocol/catalogue/status.ts'
 import type { HandlersByCode } from '../../../protocol/frame/request.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { RemotingServer } from '../../../remoting/remoting-server.ts'
@@ -46,7 +46,7 @@ export class NamesrvGateway {
           if (!connection) throw new MqError('connectionLost', `connection ${peerId} is closed`)
           return connection.invoke(question, timeoutMs)
         },
-        (request) => dispatcher.senders.listed(request)?.hasTopic,
+        (request) => dispatcher.senders.visibleInLists(request)?.hasTopic,
       ),
     )
     this.#isolated = new IsolatedNamesrv(
@@ -61,7 +61,7 @@ export class NamesrvGateway {
       turn,
       dispatcher: {
         dispatch: (connection, header, bodyAt, bodyEnd) => {
-          this.#isolated.note(connection, header)
+          this.#isolated.classifyConnection(connection, header)
           dispatcher.dispatch(connection, header, bodyAt, bodyEnd)
         },
       },
@@ -111,7 +111,7 @@ function withCatalogueGate(next: Guard, { guard, host, users }: NamesrvGatewayPa
       host.clock.after(0, () => connection.end())
       throw new MqError(
         'busy',
-        `${NAMESRV_WAITS}. Start the brokers, or restart it with startWithoutCatalogue`,
+        `${NAMESRV_WAITING_TEXT}. Start the brokers, or restart it with startWithoutCatalogue`,
       )
     },
   }

@@ -54,7 +54,7 @@ export interface Ready {
   readonly snapshot: LogPosition | undefined
   /** Entries to store. They replace those with the same or a higher index. */
   readonly entries: readonly EngineEntry[]
-  /** Messages that may be sent at once. */
+  /** Raft messages that may be sent before this batch is persisted. */
   readonly messages: readonly EngineMessage[]
   /** Messages that may be sent only when this `Ready` and all earlier ones are persisted. */
   readonly persistedMessages: readonly EngineMessage[]
@@ -89,7 +89,7 @@ export interface EngineOptions {
     readonly vote: number
     readonly committed: number
     readonly applied: number
-    /** The voters as of the entry `applied`. */
+    /** The voters as of the last applied entry. */
     readonly voters: readonly number[]
     readonly learners: readonly number[]
   }
@@ -105,9 +105,9 @@ export interface Engine {
   campaign(): void
   /** Transfers leadership to another voter. Proposals are refused until the transfer ends or times out. */
   transfer(to: number): void
-  /** @returns false if this node is not the leader, or is transferring leadership */
+  /** Proposes a log entry. Returns false if this node is not the leader, or is transferring leadership. */
   propose(data: Buffer): boolean
-  /** @returns false like `propose`, while another membership change is unapplied, or if no voter would remain */
+  /** Proposes a membership change. False if `propose` would be, a change is unapplied, or no voter would remain. */
   proposeChange(change: NodeChange, data: Buffer): boolean
   /**
    * Handles another node's message. Ignores invalid messages, proposals, membership changes that this engine would not

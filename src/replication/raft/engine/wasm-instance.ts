@@ -1,6 +1,6 @@
 import { engineFile } from '../../../base/host/real/engine-files.ts'
 
-/** The functions of engine/src/exports.rs. Addresses and lengths come back as signed integers. */
+/** The functions that the WebAssembly Raft engine exports (engine/src/exports.rs). Addresses and lengths are signed. */
 export interface EngineExports {
   readonly memory: { readonly buffer: ArrayBuffer }
   input(length: number): number
@@ -23,7 +23,7 @@ export interface EngineExports {
   snapshot_failed(node: number): void
 }
 
-/** The functions of engine/src/host.rs. */
+/** The functions that the WebAssembly Raft engine imports from JavaScript (engine/src/host.rs). */
 export interface EngineImports {
   random(): number
   panicked(address: number, length: number): void

@@ -12,8 +12,8 @@ import { type ConnectedMember, nextRosterChange, type RosterChange, removalChang
 /** A member has caught up if it has the entries that the leader had this long ago. */
 const CAUGHT_UP_MS = 250
 
-/** A snapshot is sent again if its receiver has not been copying for this long. */
-const SNAPSHOT_MS_MAX = 2000
+/** A snapshot is sent again if its receiver has not been copying it for this long. */
+const SNAPSHOT_RESEND_MS = 2000
 
 interface LeadershipParts {
   readonly engine: Engine
@@ -32,7 +32,7 @@ export class Leadership {
   readonly #parts: LeadershipParts
   /** The log's last index at each recent tick, oldest first. */
   readonly #recentLastIndexes: number[] = []
-  /** By node id, the ticks for which a sent snapshot has gone unused. */
+  /** By node id, the number of ticks for which a follower has not been copying the snapshot sent to it. */
   readonly #snapshotTicks = new Map<number, number>()
 
   constructor(parts: LeadershipParts) {
@@ -73,7 +73,7 @@ export class Leadership {
     return log.endAt(engine.progressOf(node)?.matched ?? -1)?.logEnd
   }
 
-  /** `logEndOf` for each connected member. */
+  /** The confirmed commit log end of each connected member. */
   get replicaEnds(): number[] {
     return this.#parts.peers().map(({ report }) => this.logEndOf(report?.node ?? 0) ?? 0)
   }
@@ -88,7 +88,7 @@ export class Leadership {
     return this.successorsBelow(0)
   }
 
-  /** Like `successors`, but also includes unfit voters whose handicap weight is below `weight`. */
+  /** The caught-up voters whose unfitness weight is below `weight`, as candidates for a leadership transfer. */
   successorsBelow(weight: number): Peer[] {
     const voters = votersOf(this.#parts.roster())
     const matchedOf = ({ report }: Peer): number =>
@@ -116,7 +116,7 @@ export class Leadership {
     return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed${down}`
   }
 
-  /** The kinds of free space that a majority still has, assuming that this member has them. */
+  /** Which disk space reserves a majority of the group still has, assuming that this member has them. */
   get spaceLeft(): SpaceReserves {
     return {
       hasSomeSpace: this.#majorityHas('hasSomeSpace'),
@@ -138,7 +138,8 @@ export class Leadership {
     const roster = this.#parts.roster()
     const seats = roster.seats.filter((each) => each.name === name)
     const [member] = seats
-    if (!member) throw new MqError('refused', `the group has no member ${name}, only ${namesOf(roster)}`)
+    if (!member)
+      throw new MqError('refused', `the group has no member ${name}, only ${memberNamesText(roster)}`)
     if (member.node === log.state.node)
       throw new MqError(
         'refused',
@@ -166,14 +167,14 @@ export class Leadership {
     // Wait until an entry of this term is applied, so that the roster reflects the whole log.
     const isSettled = log.endAt(log.applied)?.term === log.state.term
     if (!isSettled || !engine.proposeChange(change, encodeRoster(roster))) return false
-    logger.info({ members: namesOf(roster) }, text)
+    logger.info({ members: memberNamesText(roster) }, text)
     return true
   }
 
   #watchSnapshot({ report }: Peer): void {
     if (!report) return
     const { engine, timing } = this.#parts
-    const ticksMax = timing.ticks(SNAPSHOT_MS_MAX)
+    const ticksMax = timing.ticks(SNAPSHOT_RESEND_MS)
     const isUnused = engine.progressOf(report.node)?.awaitsSnapshot === true && !report.isCopying
     const ticks = isUnused ? (this.#snapshotTicks.get(report.node) ?? 0) + 1 : 0
     this.#snapshotTicks.set(report.node, ticks % ticksMax)
@@ -181,6 +182,6 @@ export class Leadership {
   }
 }
 
-function namesOf({ seats }: Roster): string {
+function memberNamesText({ seats }: Roster): string {
   return [...new Set(seats.map(({ name }) => name))].sort().join(', ')
 }

@@ -2,7 +2,7 @@ import type { NodeChange } from '../engine/engine.ts'
 import type { MemberReport } from '../links/member-report.ts'
 import { type Roster, type RosterMember, votersOf } from '../log/roster.ts'
 
-const REMOVED_MAX = 16
+const REMOVED_NODES_MAX = 16
 
 /** A membership change, with the resulting roster, for one Raft entry. */
 export interface RosterChange {
@@ -60,7 +60,7 @@ export function removalChange(roster: Roster, { name, node }: RosterMember): Ros
   const seats = roster.seats.filter((member) => member.node !== node)
   return {
     change: { kind: 'remove', node },
-    roster: { ...roster, seats, removed: [...roster.removed, node].slice(-REMOVED_MAX) },
+    roster: { ...roster, seats, removed: [...roster.removed, node].slice(-REMOVED_NODES_MAX) },
     text: `${name} is removed from the group`,
   }
 }

@@ -33,7 +33,7 @@ interface ProposalsParts {
   readonly follower: Pick<LogFollower, 'read'>
   /** Adds an entry to `log`. Returns false if the engine accepts none now. */
   readonly propose: (data: Buffer) => boolean
-  /** Whether the local disk is syncing entries. If so, the owner must call `release` afterwards. */
+  /** Whether the local disk is syncing entries. If so, `Proposals.release` must be called when the sync ends. */
   readonly isSyncing: () => boolean
   /** Causes a `flush` at the end of this turn. */
   readonly schedule: () => void
@@ -47,7 +47,7 @@ export class Proposals {
   readonly #parts: ProposalsParts
   readonly #timer: DeadlineTimer
   #holdEndMs = 0
-  /** Log offset after the written messages of finished turns. Those without an entry are waiting for a sync. */
+  /** The log offset after the messages written in finished turns. Those not yet proposed are waiting for a sync. */
   #heldEnd = 0
   #changes: TableChange[] = []
   #waiters: (() => void)[] = []
@@ -60,7 +60,7 @@ export class Proposals {
     this.#timer = new DeadlineTimer(parts.clock, () => void parts.schedule())
   }
 
-  /** Adds a table change to this turn's entry. With `isBorder`, later messages go into a later entry. */
+  /** Adds a table change to this turn's Raft entry. `isBorder` closes the entry, so later messages go into the next. */
   add(change: TableChange, isBorder: boolean): void {
     this.#changes.push(change)
     if (isBorder) this.#finishProposal()
@@ -92,7 +92,7 @@ export class Proposals {
     else this.release()
   }
 
-  /** Proposes the messages that were waiting for a sync. Safe within a turn, whose own messages it leaves out. */
+  /** Proposes the messages that were waiting for a sync. Leaves out the current turn's, so it is safe at any time. */
   release(): void {
     if (this.#heldEnd > this.#parts.log.last.logEnd)
       this.#propose({ changes: [], logEnd: this.#heldEnd, waiters: [] })

@@ -4,7 +4,7 @@ import type { EngineMessage } from '../engine/engine.ts'
 
 /** A received Raft engine message with its attached data. The buffers are views of the frame. */
 export interface Envelope extends Pick<EngineMessage, 'kind' | 'term' | 'position' | 'bytes'> {
-  /** In an append, the commit log offset at which `beside` begins. */
+  /** In an append message, the commit log offset of the attached log bytes. */
   readonly logFrom: number
   /** The data sent with the message: the commit log bytes of an append's entries, or a snapshot. */
   readonly beside: Buffer
@@ -14,7 +14,7 @@ const KINDS = ['other', 'append', 'snapshot', 'vote', 'timeoutNow'] as const
 const HEAD_BYTES = 37
 
 /**
- * Returns the parts of a frame. Big-endian:
+ * Encodes a Raft message and its attached data (`beside`) as the parts of a frame. Big-endian:
  *
  *     kind:uint8  term:int64  index:int64  logTerm:int64  logFrom:int64  size:int32  message  beside
  */

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { ConnectionEvents } from '../../../base/host.ts'
 import { Turn } from '../../../base/turn.ts'
-import { BufferPool, WIDE_BYTES } from '../../../transport/buffer-pool.ts'
+import { BufferPool, HUGE_BUFFER_BYTES } from '../../../transport/buffer-pool.ts'
 import { FrameLink } from './frame-link.ts'
 
 /** A link whose other side is the test. */
@@ -38,11 +38,11 @@ class Wire {
     }
     const pool = new BufferPool({
       take: (bytes) => {
-        if (bytes > WIDE_BYTES) this.lentBytes += bytes
+        if (bytes > HUGE_BUFFER_BYTES) this.lentBytes += bytes
         return Buffer.alloc(bytes)
       },
       release: (buffer) => {
-        if (buffer.length > WIDE_BYTES) this.lentBytes -= buffer.length
+        if (buffer.length > HUGE_BUFFER_BYTES) this.lentBytes -= buffer.length
       },
     })
     this.link = new FrameLink(

@@ -34,7 +34,7 @@ export const FrameKind = {
   LIST_EXPIRED: 12,
   /** The response to LIST_EXPIRED, encoded by `ExpiredQueues`. */
   EXPIRED: 13,
-  /** A message of `ReplicaCalls`. */
+  /** A request or response between replicas (`ReplicaCalls`). */
   CALL: 14,
   /** `asked:int64 end:int64`: the response to FETCH if the records up to `end` are lost. */
   GAP: 15,
@@ -77,10 +77,10 @@ export class FrameLink {
   #bytesMax = HANDSHAKE_BYTES_MAX
   #partialFrame: Buffer = EMPTY
   #partialBytes = 0
-  #isDirty = false
+  #needsFlush = false
   #isClosed = false
   #isReleased = false
-  /** The handler that receives the connection's events after `release`. */
+  /** The handler for the connection's events once `release` has switched it to raw bytes. */
   #rawEvents: ConnectionEvents | undefined
 
   constructor(connection: Connection, { pool, turn }: { turn: Turn; pool: BufferPool }, events: FrameEvents) {
@@ -121,8 +121,8 @@ export class FrameLink {
     output.buffer[output.at + 4] = kind
     output.at += HEAD_BYTES
     for (const part of parts) output.at += part.copy(output.buffer, output.at)
-    if (!this.#isDirty) this.#turn.addSend(this.flush)
-    this.#isDirty = true
+    if (!this.#needsFlush) this.#turn.addSend(this.flush)
+    this.#needsFlush = true
   }
 
   sendJson(kind: number, content: object): void {
@@ -131,16 +131,16 @@ export class FrameLink {
 
   /** Sends the frames now, instead of at the end of the turn. */
   readonly flush = (): void => {
-    this.#isDirty = false
+    this.#needsFlush = false
     if (this.#isClosed) return
     this.#output.flush(this.connection)
-    // Release sent buffers here, because a busy connection never reports that it has drained.
+    // Free the sent buffers here, because a busy connection never reports that it has drained.
     this.#output.drained(this.connection.bufferedBytes)
   }
 
   /**
-   * Stops framing and returns the connection for raw bytes. Its `start` must be called at once. Of `events`, only
-   * `closed` is called from then on.
+   * Stops framing and returns the connection for raw bytes. The caller must `start` it at once. This link's own
+   * listener then gets only `closed`.
    * @param client the client whose addresses and certificate the returned connection reports
    */
   release(client?: RelayedClient): Connection {

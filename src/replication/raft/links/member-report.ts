@@ -26,7 +26,7 @@ export interface MemberHealthReport {
 /** One member's connectivity to the other members, by name. */
 export interface MemberLinks {
   readonly heard: readonly string[]
-  /** Members that have been unreachable for a while, not counting refused connections. */
+  /** Members that have been unreachable for a while. Those that actively refuse connections do not count. */
   readonly lost: readonly string[]
   /** The leader's name. Empty if the reporting member knows no other member that leads. */
   readonly leader: string
@@ -56,16 +56,16 @@ export interface MemberReport extends MemberHealthReport {
   /** Whether the member's store has topics or consumer groups. */
   readonly hasTables: boolean
   readonly logStart: number
-  /** The store's `expiredEnd`. Sent only if the store uses segments; otherwise it equals `logStart`. */
+  /** The log offset before which the member's messages have expired. Omitted without segments, as it is `logStart`. */
   readonly expiredEnd?: number | undefined
   readonly logEnd: number
   /** How long the member has been serving as leader. Valid only with `isServing`. */
   readonly servedMs: number
-  /** The ages of the recent leader changes. A restarted member learns them from the others. */
+  /** How long ago the recent leader changes happened. A restarted member learns this from the others. */
   readonly electionAgesMs: readonly number[]
   /** Whether the member is `damaged` because its log differs from the group's. */
   readonly isDiverged?: boolean
-  /** This field and the following ones are empty unless the member is `running`. */
+  /** The Raft group's id. This field and the following ones are empty unless the member is `running`. */
   readonly groupId: string
   readonly node: number
   readonly term: number
@@ -81,14 +81,14 @@ export interface MemberReport extends MemberHealthReport {
   readonly isAccepting: boolean
   /** Whether the member has no handicap as a leader, so that `weight` is 0. */
   readonly isFit: boolean
-  /** The member's handicap weight. This field and `lacksData` come from `LeaderFitness`. */
+  /** How unfit the member is to lead; 0 if it is fit. This field and `lacksData` come from `LeaderFitness`. */
   readonly weight: number
   readonly lacksData: boolean
   /** Whether the member's store refuses messages. */
   readonly isFull: boolean
-  /** Whether the member can still write small records with the priority `ending`. */
+  /** Whether the member has disk space for small urgent records, such as transaction markers. */
   readonly hasSomeSpace: boolean
-  /** Whether the member refuses messages, but can still write records with the priority `consuming`. */
+  /** Whether the member refuses messages, but still has disk space for receipts, retries and dead letters. */
   readonly hasSpareSpace?: boolean | undefined
   /** Size of the log and segments. Sent only by a leader that has a follower with a full disk. */
   readonly storeBytes?: number | undefined
@@ -148,7 +148,7 @@ export function isOfOtherGroup(report: MemberReport | undefined, id: string): bo
 }
 
 export function encodeReport(report: MemberReport): Buffer {
-  // releases before 0.12.0 require `damagedAt`
+  // Add the unused field `damagedAt`, because releases before 0.12.0 require it.
   return Buffer.from(JSON.stringify(Object.assign({ damagedAt: -1 }, report, portsJson(report.ports))))
 }
 

@@ -16,12 +16,12 @@ import type { RelayedClient } from './reported-ports.ts'
 const CONNECT_MS_MAX = 1000
 const REPORT_TICKS = ticksOf(250)
 
-/** Maximum concurrent relay handshakes. Four followers then stay below the leader's `PendingConnections` limit. */
+/** Maximum concurrent handshakes for relayed clients, so four followers stay within the leader's handshake limit. */
 const RELAY_CONNECTS_MAX = 20
 
 /** The reconnect delays after a failed attempt and after a refusal. */
 const RETRY_TICKS = ticksOf(100)
-const REFUSED_TICKS = ticksOf(1000)
+const REFUSED_RETRY_TICKS = ticksOf(1000)
 
 /** After this many consecutive closes during the handshake, the other member counts as refusing this one. */
 const HANG_UPS_MAX = 10
@@ -58,13 +58,13 @@ export class Mesh {
   readonly #pendingConnections = new PendingConnections<FrameLink>()
   readonly #linksInHandshake = new Set<FrameLink>()
   /** Connections on which other members relay client requests to this member. */
-  readonly #relayed = new Map<Connection, Relay>()
+  readonly #relayedConnections = new Map<Connection, Relay>()
   /** Queued attempts to open relay connections, and the number of attempts in progress. */
   readonly #queuedRelayConnects: (() => void)[] = []
   #relayConnectCount = 0
   #listener: Listener | undefined
   #tickCount = 0
-  #strangerLoggedMs = Number.NEGATIVE_INFINITY
+  #refusalLoggedMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
   constructor(parts: MeshParts) {
@@ -85,7 +85,7 @@ export class Mesh {
       if (name !== this.#parts.self.name) this.#keepLinked(this.#peer(name, address), address)
     for (const peer of this.peers.values()) {
       peer.tick()
-      // A member that loses contact with its former leader retries at the next one, so drop its relayed requests.
+      // Drop a silent member's relayed requests if this member no longer leads, as it retries them at the new leader.
       if (peer.isLinked && !peer.isHeard && !this.#parts.events.report().isServing) this.#endRelayed(peer)
       if (!peer.isLinked && !wanted.has(peer.name)) this.peers.delete(peer.name)
     }
@@ -160,7 +160,7 @@ export class Mesh {
       peer.hangUps = error instanceof HangUpError ? peer.hangUps + 1 : 0
       const refusal = isStated ? messageOf(error) : peer.hangUps >= HANG_UPS_MAX ? HANG_UP_PROBLEM : ''
       peer.isConnecting = false
-      peer.pauseTicks = refusal === '' ? RETRY_TICKS : REFUSED_TICKS
+      peer.pauseTicks = refusal === '' ? RETRY_TICKS : REFUSED_RETRY_TICKS
       if (!peer.isLinked) this.#recordConnectFailure(peer, refusal)
     }
     void this.#connect(address, undefined, { linked, failed })
@@ -244,7 +244,7 @@ export class Mesh {
     const unsupported = unsupportedBy(release, this.#parts.events.report().features)
     if (unsupported !== undefined) return `${name} is too old: ${unsupported}`
     if (!peer?.isHeard || peer.instance === instance) return undefined
-    // A member of another group must not keep a member of this group, or an empty one, from using the name.
+    // Allow the duplicate name if its holder is of another Raft group, and the newcomer is of this group or of none.
     const id = groupOf(this.#parts.events.report())
     if (isOfOtherGroup(peer.report, id) && (lineage?.id === id || lineage?.id === '')) return undefined
     const places = peer.address === address ? address : `${peer.address} and ${address}`
@@ -259,17 +259,17 @@ export class Mesh {
     const { events } = this.#parts
     const identity = other as RaftIdentity
     if (client) {
-      link.events = { frame: () => undefined, closed: () => this.#relayed.delete(link.connection) }
+      link.events = { frame: () => undefined, closed: () => this.#relayedConnections.delete(link.connection) }
       if (opened) opened(link.release())
       else {
         const relay: Relay = { from: identity.name }
         const connection = link.release(client)
-        // Only other protocols are drained here. The relaying member drains the main port, whose requests it parses.
+        // Drain only other protocols here. The relaying member parses main-port requests, so it drains those itself.
         if (client.protocol)
           connection.onRelayStop = (callback): void => {
             relay.drain = callback
           }
-        this.#relayed.set(link.connection, relay)
+        this.#relayedConnections.set(link.connection, relay)
         events.client(connection, client.protocol)
       }
       return
@@ -289,7 +289,7 @@ export class Mesh {
   #onReport(peer: Peer, content: Buffer): void {
     peer.setReport(decodeReport(content))
     if (peer.report?.needsDrain)
-      for (const { drain, from } of this.#relayed.values()) if (from === peer.name) drain?.()
+      for (const { drain, from } of this.#relayedConnections.values()) if (from === peer.name) drain?.()
     this.#parts.events.changed(peer)
   }
 
@@ -309,15 +309,15 @@ export class Mesh {
    * move offsets back.
    */
   #endRelayed({ name }: Peer): void {
-    for (const [connection, { from }] of this.#relayed) if (from === name) connection.destroy()
+    for (const [connection, { from }] of this.#relayedConnections) if (from === name) connection.destroy()
   }
 
   /** Logs a refused incoming connection, at most once a minute, because anyone can connect. */
   #logRefusedConnection({ remote }: Connection, error: unknown): void {
     const { clock, log } = this.#parts.host
     const isRefusal = error instanceof MqError && error.kind !== 'connectionLost'
-    if (!isRefusal || clock.monoMs() - this.#strangerLoggedMs < 60_000) return
-    this.#strangerLoggedMs = clock.monoMs()
+    if (!isRefusal || clock.monoMs() - this.#refusalLoggedMs < 60_000) return
+    this.#refusalLoggedMs = clock.monoMs()
     log.warn(
       { from: remote.host, reason: messageOf(error) },
       'refused a connection to the port of the Raft group',

@@ -9,7 +9,7 @@ import type { MemberReport } from './member-report.ts'
 /** A connection without a report for this long is closed. */
 const SILENT_MS_MAX = 3000
 
-/** A member that is silent for this long is probably suspended, or cut off. */
+/** A member that is silent for this long is suspected of being suspended or cut off by the network. */
 const SUSPECT_MS = 700
 
 /** Frames are dropped while a connection has this many unsent bytes. */
@@ -25,7 +25,7 @@ export class Peer {
   release: Release | undefined
   /** The peer's last report. Undefined while there is no connection. */
   report: MemberReport | undefined
-  /** Like `report`, but kept after the connection is lost. */
+  /** The peer's last report, kept even after the connection is lost. */
   lastReport: MemberReport | undefined
   /** Why this member and the peer refuse to connect. Empty if neither refuses. */
   refusal = ''
@@ -40,7 +40,7 @@ export class Peer {
   hasSentQueueEnds = false
   /** The connections, oldest first, and for how many ticks each has been silent. */
   readonly #links = new Map<FrameLink, number>()
-  #first: FrameLink | undefined
+  #activeLink: FrameLink | undefined
   readonly #timing: Timing
 
   constructor(name: string, address: string, timing: Timing = new Timing()) {
@@ -50,7 +50,7 @@ export class Peer {
   }
 
   get isLinked(): boolean {
-    return this.#first !== undefined
+    return this.#activeLink !== undefined
   }
 
   /** Whether the peer has sent something recently. */
@@ -60,7 +60,7 @@ export class Peer {
 
   /** Bytes queued for the peer that the kernel has not accepted yet. */
   get unsentBytes(): number {
-    return this.#first?.unsentBytes ?? 0
+    return this.#activeLink?.unsentBytes ?? 0
   }
 
   link(link: FrameLink, { address, instance, release }: RaftIdentity): void {
@@ -72,13 +72,13 @@ export class Peer {
     this.refusal = ''
     this.hangUps = 0
     this.#links.set(link, 0)
-    this.#first ??= link
+    this.#activeLink ??= link
   }
 
   unlink(link: FrameLink): void {
     this.#links.delete(link)
-    ;[this.#first] = this.#links.keys()
-    if (!this.#first) this.report = undefined
+    ;[this.#activeLink] = this.#links.keys()
+    if (!this.#activeLink) this.report = undefined
   }
 
   setReport(report: MemberReport): void {
@@ -89,7 +89,7 @@ export class Peer {
 
   /** @returns false if the frame is dropped */
   send(kind: number, parts: readonly Buffer[]): boolean {
-    const link = this.#first
+    const link = this.#activeLink
     if (!link || link.unsentBytes > UNSENT_BYTES_MAX) return false
     link.send(kind, parts)
     return true
@@ -97,14 +97,14 @@ export class Peer {
 
   /** Sends a report on the connection in use. The others get an empty frame, so that they stay open. */
   sendReport(report: Buffer): void {
-    // A report ignores the backlog limit, because later entries can depend on the features that it announces.
-    this.#first?.send(FrameKind.REPORT, [report])
-    for (const link of this.#links.keys()) if (link !== this.#first) link.send(FrameKind.NOTHING, [])
+    // Send a report even on a congested connection, because later entries can depend on the features it announces.
+    this.#activeLink?.send(FrameKind.REPORT, [report])
+    for (const link of this.#links.keys()) if (link !== this.#activeLink) link.send(FrameKind.NOTHING, [])
   }
 
   /** Sends the frames of this turn now. */
   flush(): void {
-    this.#first?.flush()
+    this.#activeLink?.flush()
   }
 
   /** Closes silent connections. Counts ticks, not time: after a local pause, the peer's frames are still unread. */

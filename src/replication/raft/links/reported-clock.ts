@@ -3,7 +3,7 @@ import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 /** The clocks of a member at the time of its report. */
 export interface ReportedClock {
   readonly machineMs: number
-  /** How far the machine's clock is ahead of the `GroupClock`. Negative if it is behind. */
+  /** How far the machine's clock is ahead of the Raft group's common clock. Negative if it is behind. */
   readonly aheadMs: number
   readonly isSettled: boolean
   readonly monoMs: number

@@ -2,7 +2,7 @@ import type { Endpoint, TlsFacts } from '../../../base/host.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { readEndpoint } from '../../../protocol/json/read-endpoint.ts'
 
-// Release 0.2.0 has separate gRPC and Kafka fields. Later protocols use `ports` and `protocol`, which it ignores.
+// For release 0.2.0, gRPC and Kafka keep their own report fields. Later protocols use `ports` and `protocol`.
 
 /** The port of a member for the clients of one protocol. */
 interface ReportedPort {

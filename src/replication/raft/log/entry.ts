@@ -10,7 +10,7 @@ export interface EntryEnd extends LogPosition {
   readonly logEnd: number
 }
 
-/** A Raft entry with its commit log range. The range is empty in a leader's first entry and in roster changes. */
+/** A Raft entry with its commit log range. The range is empty in a leader's first entry and in membership changes. */
 export interface RaftEntry extends EngineEntry, EntryEnd {
   readonly logFrom: number
 }
@@ -62,7 +62,7 @@ export function encodeChanges(changes: readonly TableChange[]): Buffer {
   return Buffer.concat(changes.flatMap(([name, content]) => [changeHead(name, content.length), content]))
 }
 
-/** Like `encodeChanges`, for large tables. */
+/** Encodes whole tables as a list of table changes, in steps, because they can be large. */
 export function* joinTables(tables: readonly EncodedTable[]): Steps<Buffer> {
   const parts = tables.flatMap(([name, pieces]) => [changeHead(name, bytesOf(pieces)), ...pieces])
   const bytes = Buffer.allocUnsafe(bytesOf(parts))
@@ -95,7 +95,7 @@ export function decodeChanges(bytes: Buffer): TableChange[] {
   return changes
 }
 
-/** Whether a log that ends at one position is less up to date than one that ends at the other. */
+/** Whether a Raft log that ends at `one` is less up to date than one that ends at `other`. */
 export function isBefore(one: LogPosition, other: LogPosition): boolean {
   return one.term < other.term || (one.term === other.term && one.index < other.index)
 }

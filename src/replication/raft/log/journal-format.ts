@@ -19,7 +19,7 @@ export interface NodeState {
    * there that it may have lost.
    */
   readonly positionMin: LogPosition
-  /** Whether the member may have lost entries and does not know its `positionMin` yet. */
+  /** Whether the member may have lost acknowledged entries, and does not know yet up to which position. */
   readonly isInDoubt: boolean
   /** The machine's boot id if the member has acknowledged entries before syncing them; otherwise undefined. */
   readonly unsyncedBoot: string | undefined
@@ -46,7 +46,7 @@ export interface JournalEnd {
   readonly crc: number
 }
 
-/** A journal end as stored in the seal file, with the durable and applied indexes at that time. */
+/** The journal's end as recorded in the seal file, which detects truncation, with the durable and applied indexes. */
 export interface SealedEnd extends Pick<JournalContent, 'durable' | 'applied'> {
   readonly end: JournalEnd
 }
@@ -191,7 +191,7 @@ class JournalReader {
   }
 }
 
-/** The synced size according to MARK records after an invalid record. This distinguishes damage from a torn write. */
+/** Returns the synced size that MARK records after an invalid record report, to tell damage from a torn write. */
 function syncedBytesAfter(bytes: Buffer, from: number): number {
   const size = markRecord(0, 0, 0).subarray(0, 4)
   let syncedBytes = 0
@@ -210,7 +210,7 @@ function contentAt(bytes: Buffer, at: number): Buffer | undefined {
   return crc32Of(bytes, from, end) === int32At(bytes, at + 4) >>> 0 ? bytes.subarray(from, end) : undefined
 }
 
-/** Like `contentAt`, but yields between pieces of a large record. */
+/** Returns the valid journal record at an offset, yielding between the pieces of a large one. */
 function* largeContentAt(bytes: Buffer, at: number): Steps<Buffer | undefined> {
   const from = at + HEAD_BYTES
   const end = from + int32At(bytes, at)

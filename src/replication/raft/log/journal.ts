@@ -36,7 +36,7 @@ interface OpenFile {
 export class Journal {
   /** Whether records were added since the last sync began. */
   isDirty = false
-  /** The last record passed to the kernel. `synced` is the last durable one. */
+  /** The end of the last journal record passed to the kernel. `synced` is the end of the last durable one. */
   written = NO_END
   synced = NO_END
   readonly #disk: Disk
@@ -83,7 +83,7 @@ export class Journal {
     }
   }
 
-  /** Syncs the prepared file asynchronously, so that `syncNow` is quick after `begin`. */
+  /** Syncs the prepared journal file in the background, so that the blocking sync after switching to it is quick. */
   async syncPrepared(): Promise<void> {
     const file = this.#disk.openSync(this.#folder.preparedPath, 'create')
     try {
@@ -154,7 +154,7 @@ export class Journal {
       open.syncedEnd = Math.max(open.syncedEnd, end)
       if (!open.isNamed) await this.#disk.syncDir(this.#folder.dir)
       open.isNamed = true
-      // `syncNow` may have got further meanwhile
+      // Update only if unchanged, because `syncNow` may have synced later records meanwhile.
       if (this.synced === synced) this.synced = written
       if (open === this.#currentFile) this.#deleteOlder(open)
     } finally {
@@ -163,7 +163,7 @@ export class Journal {
     }
   }
 
-  /** Like `sync`, but blocking: for votes and other rare records. */
+  /** Makes the added records durable with a blocking sync, for votes and other rare records. */
   syncNow(): void {
     const open = this.#currentFile
     if (!open) return

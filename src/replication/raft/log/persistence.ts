@@ -11,7 +11,7 @@ interface RaftPersistenceParts {
   readonly syncTimes: SyncTimes
   /** Called when a sync ends, before deciding whether another sync must follow. */
   readonly syncEnds: () => void
-  /** Called when each engine `Ready` up to this number counts as persisted. */
+  /** Called when all of the Raft engine's work batches (`Ready`) up to this number count as persisted. */
   readonly persisted: (number: number) => void
   readonly failed: (error: unknown) => void
 }
@@ -59,7 +59,7 @@ export class RaftPersistence {
     else persisted(number)
   }
 
-  /** Calls back when the entries that now count as persisted are synced. Never calls back after a stop or failure. */
+  /** Calls back once the entries acknowledged so far are synced to disk. Never calls back after a stop or failure. */
   whenKept(callback: () => void): void {
     if (this.#parts.isLazy) {
       this.#waiters.push(callback)
@@ -116,8 +116,8 @@ export class RaftPersistence {
   }
 
   /**
-   * Whether unsynced entries count as persisted. Never during a membership change: after a power loss, a member must
-   * know whom to ask for lost entries, and no committed entry may remain only at a learner, which cannot lead.
+   * Whether entries count as persisted before their sync. Never during a membership change: after a power loss, a
+   * member must know whom to ask for lost entries, and no committed entry may survive only at a learner.
    */
   get #isLazy(): boolean {
     return this.#parts.isLazy && !this.#parts.log.isRosterChanging

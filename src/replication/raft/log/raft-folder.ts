@@ -17,7 +17,7 @@ import { NO_SNAPSHOT, type Snapshot } from './snapshot.ts'
 
 const NAME_DIGITS = 20
 
-/** Matches the text that `markDiverged` writes. Earlier releases treat it as damage and copy the whole log again. */
+/** Matches the marker text of a diverged log. Earlier releases treat it as damage and copy the whole log again. */
 const DIVERGED_PATTERN =
   /^its log has diverged from that of its group at offset (\d{1,15})(?:, and is saved in (.+))?$/s
 
@@ -30,7 +30,7 @@ export interface Divergence {
 
 /** The result of reading a member's Raft folder. */
 export type RaftFolderContent =
-  /** No Raft state. `seal` is set if the store belonged to a member before its Raft folder was deleted. */
+  /** No Raft state was found. `seal` is set if the store was a member's before its Raft folder was deleted. */
   | { readonly kind: 'nothing'; readonly seal?: Seal | undefined }
   | {
       readonly kind: 'damaged'
@@ -61,21 +61,21 @@ export class RaftFolder {
   }
 
   /**
-   * @param bootId the machine's current boot id. If omitted, a reboot is assumed possible
+   * Reads the Raft state. @param bootId the machine's current boot id. If omitted, a reboot is assumed possible
    * @throws the disk's error
    */
   *read(bootId?: string): Steps<RaftFolderContent> {
-    // Read the seal before the journals, because a running member may be writing both.
+    // Read the seal file before the journals, so that it is not ahead of them if a running member writes both.
     const seal = readSeal(this.#disk, this.sealPath)
     const mark = readFile(this.#disk, this.#damagePath)?.toString().trim()
     const paths = this.#journals()
     const damaged = (reason: string, committedEnd = seal?.committedEnd ?? 0): RaftFolderContent => {
-      // The seal can be outdated, because an earlier release writes journals but no seal.
+      // The seal file can be outdated, because an earlier release writes journals without updating it.
       const isCurrent = seal !== undefined && seal.end.journal >= journalNumberOf(paths.at(-1))
       const current = isCurrent ? { ...seal, committedEnd } : undefined
       return { kind: 'damaged', reason, seal: current, divergence: divergenceIn(reason) }
     }
-    // A rebuild truncates the commit log, so only the store's checkpoint counts, not the seal's offset.
+    // Report 0 as the committed end: a rebuild truncates the commit log, so only the store's checkpoint counts.
     if (mark !== undefined) return damaged(mark, 0)
     const sealed = (seal?.unsyncedBoot ?? bootId) === bootId ? seal : undefined
     for (const path of paths.toReversed()) {
@@ -105,7 +105,7 @@ export class RaftFolder {
   }
 
   /**
-   * Drops the snapshot and all entries, but keeps the node id, term, vote and `positionMin`.
+   * Drops the snapshot and all entries, but keeps the node id, term, vote and the minimum log position for votes.
    * @throws the disk's error
    */
   forgetEntries(): void {
@@ -162,12 +162,12 @@ export class RaftFolder {
     this.#disk.syncDirSync(`${this.#rootDir}/ternmq`)
   }
 
-  /** @returns undefined if the journal's initial records are incomplete */
+  /** Reads one journal file. Returns undefined if its initial records are incomplete. */
   *#readJournal(path: string, seal: Seal | undefined): Steps<JournalContent | undefined> {
     const content = yield* this.#contentOf(path)
     if (!seal || seal.end.journal < journalNumberOf(path)) return yield* decodeJournal(content)
     const journaled = yield* decodeJournal(content, seal)
-    // Ignore a seal of another node id: the store rejoined under an earlier release, which restarted the numbering.
+    // Ignore a seal file of another node id: the store rejoined under an earlier release, which renumbered journals.
     if (journaled && journaled.state.node !== seal.node) return yield* decodeJournal(content)
     return journaled && seal.end.journal > journalNumberOf(path) ? { ...journaled, hasLost: true } : journaled
   }

@@ -44,7 +44,7 @@ export class RaftLog {
   readonly #parts: RaftLogParts
   readonly #journal: Journal
   readonly #seal: SealWriter
-  /** The entry before `#entries`. Some entries before the snapshot stay in memory for lagging members. */
+  /** The entry just before the first one in memory. Some entries before the snapshot are kept for lagging members. */
   #base: EntryEnd
   #entries: RaftEntry[] = []
   #durableIndex = 0
@@ -81,7 +81,7 @@ export class RaftLog {
     return this.prepareSynced(runner, this.snapshot, this.#entries)
   }
 
-  /** Like `prepare`, but also syncs the file, because `open` and `replaceBy` block on a sync. */
+  /** Writes and syncs the next journal in advance, so that the blocking sync in `open` or `replaceBy` is quick. */
   async prepareSynced(
     runner: StepRunner,
     snapshot: Snapshot,
@@ -95,7 +95,7 @@ export class RaftLog {
   open(): void {
     const { follower, store } = this.#parts
     const end = Math.max(this.last.logEnd, store.confirmedEnd)
-    // Store `isInDoubt` before truncating the commit log, because the next start could not detect the loss.
+    // Store that entries may be lost before truncating the commit log, as the next start could not detect it.
     this.#journal.begin(this.state, this.snapshot, this.#entries)
     this.#journal.mark(this.applied, this.applied)
     this.#journal.syncNow()
@@ -104,7 +104,7 @@ export class RaftLog {
     this.#writeSeal()
   }
 
-  /** Updates the seal file with the applied index, even if no sync follows. */
+  /** Writes the applied index to the seal file, even if no sync follows. */
   tick(): void {
     if (this.#durableApplied > this.#seal.applied) this.#writeSeal()
     this.#seal.tick()
@@ -248,14 +248,14 @@ export class RaftLog {
     this.write()
     this.#syncingIndex = this.last.index
     const hasMessages = log.durableEnd < this.last.logEnd
-    // both syncs must end before the next call, also if one fails
+    // Wait for both syncs even if one fails, because they must end before the next call.
     const results = await Promise.allSettled([this.#journal.sync(), hasMessages && log.datasync()])
     for (const result of results) if (result.status === 'rejected') throw result.reason
     this.#durableIndex = Math.max(this.#durableIndex, this.#syncingIndex)
     this.#writeSeal()
   }
 
-  /** Like `sync`, but blocking. */
+  /** Makes all entries and their messages durable, with a blocking sync. */
   syncNow(): void {
     this.write()
     this.#parts.store.log.datasyncNow()

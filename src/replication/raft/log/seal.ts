@@ -14,15 +14,15 @@ const CRC_BYTES = 4
 const LINE_FEED = 0x0a
 
 /**
- * A small file with a member's term, vote and journal end. It is written after the journal, so it is never ahead: a
- * journal that does not reach this end is damaged. With `unsyncedBoot`, that holds only until a reboot.
+ * A small file that detects a truncated Raft journal. It has the term, vote and journal end, and is written after the
+ * journal, so a shorter journal is damaged. With unsynced writes, that holds only until a reboot.
  */
 export interface Seal
   extends SealedEnd,
     Pick<NodeState, 'groupId' | 'node' | 'term' | 'vote' | 'unsyncedBoot'> {
   /** The member has acknowledged no entry after this position. */
   readonly last: LogPosition
-  /** End of the commit log after the entry `applied`. */
+  /** The commit log offset after the last applied entry. */
   readonly committedEnd: number
 }
 
@@ -52,7 +52,7 @@ export class SealWriter {
   }
 
   /**
-   * Does nothing after `close`.
+   * Overwrites the seal file. Does nothing after `close`.
    * @throws the disk's error
    */
   write(seal: Seal): void {

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/host.ts'
 
-/** Faster syncs never count as slow. */
+/** Syncs that take less than this never count as slow. */
 export const SLOW_SYNC_MS = 250
 
 /** After slow syncs, an idle member syncs this often, to notice that its disk has recovered. */
@@ -18,7 +18,7 @@ export class SyncTimes {
     this.#clock = clock
   }
 
-  /** The median of the last three syncs, or the age of the one under way if that is more. Undefined before the first. */
+  /** The median duration of the last three syncs, or the running one's age if greater. Undefined before the first. */
   get typicalMs(): number | undefined {
     if (this.#beganMs === undefined && this.#endedMs === undefined) return undefined
     const runningMs = this.#beganMs === undefined ? 0 : this.#clock.monoMs() - this.#beganMs

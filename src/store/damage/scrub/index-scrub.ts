@@ -17,11 +17,11 @@ import { type ScrubCheck, type ScrubStep, SEEK_COST_BYTES } from './scrubber.ts'
 const GROUP_BYTES = GROUP_ENTRIES * ENTRY_BYTES
 const READ_ENTRIES = 64 * GROUP_ENTRIES
 
-/** Number of log bytes after an index file's last entry that are searched for a keyed message that no file has. */
+/** Log bytes after an index file's last entry that are searched for keyed messages that the index lacks. */
 const GAP_SEARCH_BYTES = 256 * 1024
 
 /** A check that yields its progress, and finally returns a description of the damage, if any. */
-type Examination = AsyncGenerator<ScrubStep, string | undefined>
+type IndexCheckSteps = AsyncGenerator<ScrubStep, string | undefined>
 
 export interface IndexScrubParts {
   readonly log: CommitLog
@@ -66,7 +66,7 @@ export class IndexScrub implements ScrubCheck {
         inHeader ?? (await this.#checkLastExpiredEntry(file)) ?? (yield* this.#checkContent(file))
       if (damage !== undefined) await index.rebuildFrom(file, damage)
     } else if (before && !before.isClosed) {
-      // Rebuild from the previous file: an outdated or zeroed index file passes its own checks.
+      // Rebuild from the previous file on, because that one may be outdated or zeroed and still pass its checks.
       await index.rebuildFrom(before, 'the messages after it are missing')
     } else await index.rebuildFrom(file, 'the messages before it are missing')
   }
@@ -119,7 +119,7 @@ export class IndexScrub implements ScrubCheck {
    * Checks entries and hash chains. Slots change too often for a checksum, but exactly one slot or entry links to each
    * entry, so all links must add up to the sum of the entry numbers.
    */
-  async *#checkContent(file: IndexFile): Examination {
+  async *#checkContent(file: IndexFile): IndexCheckSteps {
     const { nextEntry } = file
     let sum = yield* file.sumOfSlots()
     let lastOffset = 0
@@ -133,7 +133,7 @@ export class IndexScrub implements ScrubCheck {
         const group = { entries, first: from - 1 + at / ENTRY_BYTES, offsetAt: LOG_OFFSET_AT }
         const damage = this.#parts.entryChecksums.has(group)
           ? undefined
-          : yield* this.#compare(file, group, lastOffset)
+          : yield* this.#compareWithLog(file, group, lastOffset)
         if (damage !== undefined) return damage
         lastOffset = int64At(entries, entries.length - ENTRY_BYTES + LOG_OFFSET_AT)
       }
@@ -142,7 +142,7 @@ export class IndexScrub implements ScrubCheck {
   }
 
   /** Compares a group of entries with the log. `offsetBefore` is the log offset in the entry before the group. */
-  async *#compare(file: IndexFile, group: ConsecutiveEntries, offsetBefore: number): Examination {
+  async *#compareWithLog(file: IndexFile, group: ConsecutiveEntries, offsetBefore: number): IndexCheckSteps {
     const { entryChecksums, log, search } = this.#parts
     let [lastOffset, recordAt, isComplete] = [offsetBefore, -1, true]
     let record: Buffer | undefined

@@ -80,7 +80,7 @@ export class QueueScrub implements ScrubCheck {
     }
   }
 
-  /** Checks a queue, but stops if its file is packed meanwhile, which moves entries. The next pass checks them. */
+  /** Checks a queue, but stops if a compaction of its file moves the entries. The next scrub pass checks the rest. */
   async *#checkUntilPacked(queue: ConsumeQueue): AsyncGenerator<ScrubStep> {
     const { packCount } = queue.entries
     for await (const step of this.#checkQueue(queue)) {
@@ -102,7 +102,7 @@ export class QueueScrub implements ScrubCheck {
     }
   }
 
-  /** Checks slots of one file. */
+  /** Checks the entries in a range of slots of one queue file. */
   async *#checkSlots(queue: ConsumeQueue, first: number, end: number): AsyncGenerator<ScrubStep> {
     const { files } = queue
     for (let from = first; from < end && files.has(from * CQ_ENTRY_BYTES); from += READ_ENTRIES) {
@@ -116,12 +116,12 @@ export class QueueScrub implements ScrubCheck {
           first: from + at / CQ_ENTRY_BYTES,
           offsetAt: 0,
         }
-        if (!this.#parts.entryChecksums.has(group)) yield* this.#compare(queue, group)
+        if (!this.#parts.entryChecksums.has(group)) yield* this.#compareWithLog(queue, group)
       }
     }
   }
 
-  async *#compare(queue: ConsumeQueue, group: ConsecutiveEntries): AsyncGenerator<ScrubStep> {
+  async *#compareWithLog(queue: ConsumeQueue, group: ConsecutiveEntries): AsyncGenerator<ScrubStep> {
     const { entries, logStart, syncedOffset } = queue
     if (logStart >= syncedOffset) return
     const startSlot = group.first < logStart ? entries.slotOf(logStart) : logStart
@@ -130,7 +130,7 @@ export class QueueScrub implements ScrubCheck {
       const slot = group.first + at / CQ_ENTRY_BYTES
       const entry = entries.decode(group.entries, at, slot)
       const queueOffset = Math.max(slot, entry.queueOffset)
-      // A spread file repeats a batch's entry for each of its offsets. Check the batch only once.
+      // Check a batch only once: a file that was expanded for repair repeats its entry for each of its offsets.
       if (slot < startSlot || (isRight && entry.count > 1 && isRepetition(group.entries, at))) continue
       const record = await this.#parts.search.storedAt(entry.physicalOffset)
       yield { bytes: Math.max(record?.length ?? 0, SEEK_COST_BYTES) }
@@ -147,7 +147,7 @@ export class QueueScrub implements ScrubCheck {
     queue: ConsumeQueue,
     { queueOffset, slot }: { queueOffset: number; slot: number },
   ): Promise<void> {
-    // Spread the file to one entry per offset first, because a wrong entry does not show its offsets reliably.
+    // Expand the file to one entry per offset first, because a damaged entry does not show its offsets reliably.
     queue.entries.spread(slot)
     if (queueOffset < queue.logStart || queueOffset >= queue.maxOffset) return
     await this.#repair(queue, queueOffset).catch((error) => {
@@ -157,7 +157,7 @@ export class QueueScrub implements ScrubCheck {
 
   #matches(queue: ConsumeQueue, entry: QueueEntry, record: Buffer | undefined): boolean {
     const { damaged, entryAudit } = this.#parts
-    if (record?.length !== entry.bytes || !damaged.isWhole(queue, entry, record, 0)) return false
+    if (record?.length !== entry.bytes || !damaged.isValidRecord(queue, entry, record, 0)) return false
     return entryAudit.tagsCodeOf(queue, entry.tagsCode, record, 0) === entry.tagsCode
   }
 

@@ -72,7 +72,7 @@ export class Scrubber {
   #pendingPauseMs = 0
   #pass: Promise<void> | undefined
   #timer: Timer | undefined
-  /** Ends the current pause. */
+  /** Ends the scrubber's current rate limit pause early. */
   #wake: (() => void) | undefined
   #ignoresRateLimit = false
   #isStopped = false
@@ -99,7 +99,7 @@ export class Scrubber {
     }
   }
 
-  /** Adds a check, or replaces the one of its name. It runs before those added earlier. */
+  /** Adds a check, or replaces the one with the same name. Checks run in reverse order of their addition. */
   add(check: ScrubCheck): void {
     this.#checks = [check, ...this.#checks.filter(({ name }) => name !== check.name)]
   }
@@ -125,12 +125,12 @@ export class Scrubber {
     }
     this.#ignoresRateLimit = true
     this.#progress = { lastPassEndMs: this.#progress.lastPassEndMs }
-    await this.#begin()
+    await this.#beginPass()
   }
 
   /** Resolves when the current step has ended. */
   async stop(): Promise<void> {
-    if (this.#pass) this.#save()
+    if (this.#pass) this.#saveProgress()
     this.#isStopped = true
     this.#timer?.cancel()
     this.#wake?.()
@@ -143,10 +143,10 @@ export class Scrubber {
     if (bytesPerSecond === 0 || this.#isStopped) return
     const { lastPassEndMs, name } = this.#progress
     const dueInMs = name === undefined ? Math.min(lastPassEndMs - clock.nowMs(), 0) + intervalMs : 0
-    this.#timer = clock.after(Math.max(dueInMs, START_DELAY_MS), () => void this.#begin())
+    this.#timer = clock.after(Math.max(dueInMs, START_DELAY_MS), () => void this.#beginPass())
   }
 
-  #begin(): Promise<void> {
+  #beginPass(): Promise<void> {
     this.#timer?.cancel()
     this.#pass = this.#runChecks().then(() => {
       this.#pass = undefined
@@ -163,7 +163,7 @@ export class Scrubber {
     this.#savedMs = clock.monoMs()
     for (const check of this.#checks.slice(Math.max(first, 0))) {
       try {
-        if (!this.#isStopped) await this.#run(check, check.name === name ? position : undefined)
+        if (!this.#isStopped) await this.#runCheck(check, check.name === name ? position : undefined)
         this.#failures.delete(check.name)
       } catch (error) {
         if (this.#isStopped) return
@@ -174,10 +174,10 @@ export class Scrubber {
     if (this.#isStopped) return
     this.#passCount++
     this.#progress = { lastPassEndMs: clock.nowMs() }
-    this.#save()
+    this.#saveProgress()
   }
 
-  async #run(check: ScrubCheck, from: string | undefined): Promise<void> {
+  async #runCheck(check: ScrubCheck, from: string | undefined): Promise<void> {
     const { clock } = this.#host
     const slices = new WorkSlices(clock)
     const { lastPassEndMs } = this.#progress
@@ -187,7 +187,7 @@ export class Scrubber {
       if (this.#isStopped) return
       this.#checkedBytes += bytes
       if (position !== undefined) this.#progress = { lastPassEndMs, name, position }
-      if (clock.monoMs() - this.#savedMs >= SAVE_INTERVAL_MS) this.#save()
+      if (clock.monoMs() - this.#savedMs >= SAVE_INTERVAL_MS) this.#saveProgress()
       if (!this.#ignoresRateLimit) this.#pendingPauseMs += (bytes * 1000) / this.#settings.bytesPerSecond
       if (this.#pendingPauseMs >= PAUSE_MS_MIN) await this.#pause()
       else if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
@@ -204,7 +204,7 @@ export class Scrubber {
     this.#pendingPauseMs = 0
   }
 
-  #save(): void {
+  #saveProgress(): void {
     this.#savedMs = this.#host.clock.monoMs()
     try {
       this.#file.replaceSync(this.#progress)

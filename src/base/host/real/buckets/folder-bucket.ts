@@ -20,10 +20,10 @@ import type { LaneWork, PoolLane } from './pool-lane.ts'
 
 /** Folder for incomplete uploads. No key has this name. It is never deleted, so its absence shows a lost mount. */
 const UPLOADS_DIR = '.uploads~'
-const STALE_MS = 3_600_000
+const STALE_UPLOAD_MS = 3_600_000
 /** An upload is synced after this many bytes, to bound the time of one sync. */
 const UNSYNCED_BYTES_MAX = 32 << 20
-const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS']
+const NO_HARD_LINK_ERRNOS = ['EPERM', 'ENOTSUP', 'ENOSYS']
 
 interface FolderBucketOptions {
   /** The bucket's root folder. Never created here: if it is not mounted, objects would go to the local disk. */
@@ -40,20 +40,20 @@ export class FolderBucket implements Bucket {
   readonly url: string
   readonly requests = zeroRequestCounts()
   readonly #parts: FolderBucketOptions
-  readonly #base: string
-  readonly #uploads: string
+  readonly #baseDir: string
+  readonly #uploadsDir: string
   readonly #calls: PendingCalls
   readonly #durableFolders = new Set<string>()
   /** Whether the uploads folder exists. Undefined before the first check. */
   #hasUploads: boolean | undefined
-  #hasLinks = false
-  #cleanedMs = Number.NEGATIVE_INFINITY
+  #supportsHardLinks = false
+  #lastCleanupMs = Number.NEGATIVE_INFINITY
 
   constructor(parts: FolderBucketOptions) {
     this.#parts = parts
-    this.#base = join(parts.root, parts.folder)
-    this.#uploads = join(this.#base, UPLOADS_DIR)
-    this.url = pathToFileURL(this.#base).href
+    this.#baseDir = join(parts.root, parts.folder)
+    this.#uploadsDir = join(this.#baseDir, UPLOADS_DIR)
+    this.url = pathToFileURL(this.#baseDir).href
     this.#calls = new PendingCalls(this.url)
   }
 
@@ -121,7 +121,7 @@ export class FolderBucket implements Bucket {
 
   /** Writes an object. Each file call queues separately, so a small manifest need not wait for a whole segment. */
   async #store(key: string, body: ObjectBody, replaces: boolean): Promise<boolean> {
-    const temporary = join(this.#uploads, this.#parts.random.bytes(12).toString('hex'))
+    const temporary = join(this.#uploadsDir, this.#parts.random.bytes(12).toString('hex'))
     await this.#write((progress) => this.#prepareFolders(key, progress))
     let opening: Promise<FileHandle> | undefined
     try {
@@ -153,13 +153,13 @@ export class FolderBucket implements Bucket {
     this.#hasUploads = true
     if (!this.#durableFolders.has(parent)) await makeFolders(root, `${folder}/${key}`.split('/').slice(0, -1))
     this.#durableFolders.add(parent)
-    if (clock.monoMs() - this.#cleanedMs < STALE_MS) return
-    this.#cleanedMs = clock.monoMs()
-    for (const name of await fs.readdir(this.#uploads)) {
+    if (clock.monoMs() - this.#lastCleanupMs < STALE_UPLOAD_MS) return
+    this.#lastCleanupMs = clock.monoMs()
+    for (const name of await fs.readdir(this.#uploadsDir)) {
       progress()
-      const path = join(this.#uploads, name)
+      const path = join(this.#uploadsDir, name)
       const stats = await ignoringErrno(fs.stat(path), 'ENOENT')
-      if (stats && clock.nowMs() - stats.mtimeMs > STALE_MS)
+      if (stats && clock.nowMs() - stats.mtimeMs > STALE_UPLOAD_MS)
         await ignoringErrno(fs.unlink(path), 'ENOENT', 'EBUSY')
     }
   }
@@ -185,17 +185,17 @@ export class FolderBucket implements Bucket {
   }
 
   /**
-   * Links the object into place; false if it exists. Undefined without hard links: conditional writes then fail the
-   * bucket probe.
+   * Hard-links the upload to its key; false if that exists. Undefined if the file system has no hard links, which the
+   * bucket probe reports.
    */
   async #link(temporary: string, path: string): Promise<boolean | undefined> {
     try {
       await fs.link(temporary, path)
-      this.#hasLinks = true
+      this.#supportsHardLinks = true
       return true
     } catch (error) {
       if (errnoOf(error) === 'EEXIST') return false
-      if (!this.#hasLinks && NO_HARD_LINKS.includes(errnoOf(error) ?? '')) return undefined
+      if (!this.#supportsHardLinks && NO_HARD_LINK_ERRNOS.includes(errnoOf(error) ?? '')) return undefined
       throw error
     }
   }
@@ -221,7 +221,7 @@ export class FolderBucket implements Bucket {
   async #checkMount(): Promise<void> {
     const { root } = this.#parts
     const hadUploads = this.#hasUploads
-    const hasUploads = (await ignoringErrno(fs.stat(this.#uploads), 'ENOENT', 'ENOTDIR')) !== undefined
+    const hasUploads = (await ignoringErrno(fs.stat(this.#uploadsDir), 'ENOENT', 'ENOTDIR')) !== undefined
     this.#hasUploads ||= hasUploads
     if (hasUploads) return
     if (hadUploads)
@@ -235,7 +235,7 @@ export class FolderBucket implements Bucket {
 
   #pathOf(key: string): string {
     if (hasDotSegment(key)) throw new Error(`${key} is not a valid key`)
-    return join(this.#base, key)
+    return join(this.#baseDir, key)
   }
 
   #read<Result>(work: LaneWork<Result>): Promise<Result> {

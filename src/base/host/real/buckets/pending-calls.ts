@@ -4,8 +4,8 @@ import type { Clock, Timer } from '../../../host.ts'
 /** Tracks the pending calls of a bucket, so that `close` can reject them. */
 export class PendingCalls {
   readonly #url: string
-  readonly #rejects = new Set<(error: Error) => void>()
-  #closed: BucketError | undefined
+  readonly #rejectCallbacks = new Set<(error: Error) => void>()
+  #closedError: BucketError | undefined
 
   constructor(url: string) {
     this.#url = url
@@ -13,15 +13,15 @@ export class PendingCalls {
 
   /** @throws BucketError after `close` */
   check(): void {
-    if (this.#closed) throw this.#closed
+    if (this.#closedError) throw this.#closedError
   }
 
   run<Result>(work: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.check()
-      this.#rejects.add(reject)
+      this.#rejectCallbacks.add(reject)
       work()
-        .finally(() => this.#rejects.delete(reject))
+        .finally(() => this.#rejectCallbacks.delete(reject))
         .then(resolve, reject)
     })
   }
@@ -35,8 +35,8 @@ export class PendingCalls {
   }
 
   close(): void {
-    this.#closed ??= new BucketError(`${this.#url} is closed`)
-    for (const reject of this.#rejects) reject(this.#closed)
-    this.#rejects.clear()
+    this.#closedError ??= new BucketError(`${this.#url} is closed`)
+    for (const reject of this.#rejectCallbacks) reject(this.#closedError)
+    this.#rejectCallbacks.clear()
   }
 }

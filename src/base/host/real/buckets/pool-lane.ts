@@ -5,7 +5,7 @@ export type LaneWork<Result> = (progress: () => void) => Promise<Result>
 
 interface Job {
   run(): Promise<void>
-  /** Fails the job while all threads hang. Absent if the job waits without a limit. */
+  /** Rejects the queued job if all threads of the lane hang. Absent if the job waits without a limit. */
   readonly reject?: (error: Error) => void
 }
 

@@ -3,7 +3,7 @@ import type { Clock, Random } from '../../../host.ts'
 import type { S3Account } from './s3-account.ts'
 import type { S3Problem } from './s3-problems.ts'
 
-/** Initial timeouts and backoff. A consumer waits for a `get`; a server syncs a large `put` before it responds. */
+/** Initial timeouts and backoff by request kind: short for `get`, as a consumer waits; long for a large `put`. */
 const FIRST_ATTEMPTS = {
   get: { idleMs: 4000, backoffMs: 50 },
   list: { idleMs: 15_000, backoffMs: 100 },
@@ -14,12 +14,12 @@ const ATTEMPTS_MAX = 6
 const PAUSE_MS_MAX = 20_000
 /** Maximum idle timeout; each timeout triples the next. An attempt must end within the lease of a backup. */
 const IDLE_MS_MAX = 108_000
-/** A broker gives up after a timeout of this length. */
+/** A broker stops retrying an S3 request once an attempt with at least this idle timeout has timed out. */
 const LAST_IDLE_MS = 30_000
 const LONG_RETRY_MS = 300_000
 /** A CLI command prints no retry notice for shorter delays. */
 const QUIET_MS = 1000
-const NOTICE_MS = 5000
+const NOTICE_INTERVAL_MS = 5000
 
 /** Lets a CLI command retry its requests for minutes. All buckets of the command share this state. */
 export interface LongRetry {
@@ -48,7 +48,7 @@ export class RequestRetries {
   readonly #backoffMs: number
   readonly #startMs: number
   #failedMs: number | undefined
-  #singleRetries = 0
+  #retryOnceCount = 0
 
   constructor(parts: RetryContext, kind: RequestKind) {
     this.#parts = parts
@@ -73,7 +73,7 @@ export class RequestRetries {
     const pauseMs = Math.max(backoffMs * (0.5 + random.u32() / 2 ** 33), askedMs)
     const isDue = nowMs + pauseMs - this.#startMs >= QUIET_MS && nowMs >= (patience?.noticeMs ?? nowMs)
     if (isPatient && isDue) {
-      patience.noticeMs = nowMs + NOTICE_MS
+      patience.noticeMs = nowMs + NOTICE_INTERVAL_MS
       const [pause, left] = [pauseMs, leftMs].map((ms) => Math.ceil(ms / 1000))
       patience.notify(`${text}. Trying again in ${pause} s, and for up to ${left} s`)
     }
@@ -86,6 +86,6 @@ export class RequestRetries {
     if (isPatient || remedy === 'retry') return true
     return remedy === 'wait'
       ? this.idleMs < LAST_IDLE_MS
-      : remedy === 'retryOnce' && this.#singleRetries++ === 0
+      : remedy === 'retryOnce' && this.#retryOnceCount++ === 0
   }
 }

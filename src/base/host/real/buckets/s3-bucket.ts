@@ -11,7 +11,7 @@ import { FORBID_OVERWRITE, GOOGLE, type Headers } from './s3-dialects.ts'
 import { type Page, pageOf } from './s3-documents.ts'
 import { type S3Options, S3Requests, type S3Response } from './s3-requests.ts'
 
-/** Larger uploads send `Expect: 100-continue`: a refusing server may reset before its response is read. */
+/** Larger uploads send `Expect: 100-continue`, or a refusing server could reset the connection and hide its error. */
 const NO_EXPECT_BYTES_MAX = 256 << 10
 const WHOLE_OBJECT: ByteRange = { at: 0, bytes: Number.POSITIVE_INFINITY }
 
@@ -32,7 +32,7 @@ export class S3Bucket implements Bucket {
   readonly #encryption: Headers
   /** Whether the server supports each set of conditional headers that was tried. */
   readonly #isAccepted = new Map<Headers, boolean>()
-  /** Conditional headers that have prevented an overwrite. They are used from then on, whatever the dialect. */
+  /** The conditional headers that have once prevented an overwrite at this server. All later writes use them. */
   #provenCondition: Headers | undefined
 
   constructor(parts: S3Options & { readonly settings: BucketSettings }) {
@@ -138,7 +138,7 @@ export class S3Bucket implements Bucket {
       const { status, code } = outcome
       if (isDone(outcome)) return 'written'
       if (condition && (status === 412 || code === 'FileAlreadyExists')) return 'exists'
-      // a gateway in front of Cloud Storage may know only AWS's signature
+      // A proxy in front of Google Cloud Storage may accept only AWS's signature, not Google's.
       const isUnknown =
         condition === GOOGLE.condition && /^(SignatureDoesNotMatch|InvalidArgument|AccessDenied)$/.test(code)
       return isTrial && (status === 501 || code === 'NotImplemented' || isUnknown) ? 'refused' : undefined

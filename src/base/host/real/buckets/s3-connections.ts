@@ -19,11 +19,11 @@ const onread: OnReadOpts = {
   },
 }
 
-/** `timeout` closes unused connections before servers and NAT gateways drop them. */
-const POOL = { keepAlive: true, maxSockets: 64, timeout: 15_000, onread }
-const CONNECT_MS = 4000
-const CONNECT_AGAIN_MS = 12_000
-/** Some proxies never send `100 Continue`. */
+/** HTTP agent options. `timeout` closes unused connections before servers and NAT gateways drop them. */
+const AGENT_OPTIONS = { keepAlive: true, maxSockets: 64, timeout: 15_000, onread }
+const CONNECT_TIMEOUT_MS = 4000
+const RETRY_CONNECT_MS = 12_000
+/** How long to wait for `100 Continue` before sending the body anyway. Some proxies never send it. */
 const CONTINUE_MS = 1000
 const BYTES_BEFORE_PAUSE = 288 << 10
 const REFUSAL_WAIT_MS = 250
@@ -34,7 +34,7 @@ interface OutgoingRequest {
   readonly chunks: AsyncIterable<Buffer> | undefined
   readonly range: ByteRange | undefined
   readonly isRepeated: boolean
-  /** The longest time without progress. */
+  /** Idle timeout of the request: the longest time without progress. */
   readonly idleMs: number
   /** The HTTP proxy that forwards this request. Only set for requests without TLS. */
   readonly forwarder?: URL | undefined
@@ -48,8 +48,8 @@ export interface Reply {
 
 /** The HTTP connections of a bucket. */
 export class S3Connections {
-  readonly #plain = new http.Agent(POOL)
-  readonly #secure: https.Agent
+  readonly #httpAgent = new http.Agent(AGENT_OPTIONS)
+  readonly #httpsAgent: https.Agent
   readonly #exchanges = new Set<HttpExchange>()
   readonly #pool: Pool
   readonly #variables: EnvVariables
@@ -57,8 +57,8 @@ export class S3Connections {
   constructor(clock: Clock, { ca, variables }: S3Account) {
     this.#pool = { clock, progressMs: 0 }
     this.#variables = variables
-    this.#secure = new TunnelAgent(variables, {
-      ...POOL,
+    this.#httpsAgent = new TunnelAgent(variables, {
+      ...AGENT_OPTIONS,
       ...(ca && { ca, secureContext: createSecureContext({ ca }) }),
     })
   }
@@ -92,8 +92,8 @@ export class S3Connections {
 
   close(): void {
     for (const exchange of this.#exchanges) exchange.fail(new S3Problem('closed'))
-    this.#plain.destroy()
-    this.#secure.destroy()
+    this.#httpAgent.destroy()
+    this.#httpsAgent.destroy()
   }
 
   #request(
@@ -101,7 +101,7 @@ export class S3Connections {
     forwarder: URL | undefined,
   ): ClientRequest {
     const [client, agent] =
-      (forwarder ?? url).protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
+      (forwarder ?? url).protocol === 'https:' ? [https, this.#httpsAgent] : [http, this.#httpAgent]
     try {
       if (forwarder) return requestTo(forwarder, { method, path: url.origin + path, headers, agent })
       return client.request(url, { method, path, headers, agent })
@@ -133,7 +133,7 @@ class HttpExchange {
     this.#sending = sending
     this.#pool = pool
     this.#progressMs = pool.clock.monoMs()
-    this.#timer = pool.clock.after(Math.min(sending.idleMs, CONNECT_MS), this.#checkTimeout)
+    this.#timer = pool.clock.after(Math.min(sending.idleMs, CONNECT_TIMEOUT_MS), this.#checkTimeout)
     request.on('error', this.fail)
     request.on('socket', () => {
       this.#progressMs = Math.max(this.#progressMs, pool.progressMs)
@@ -184,7 +184,7 @@ class HttpExchange {
 
   async #write(chunk: Buffer): Promise<void> {
     await this.#waitFor((done) => this.#request.write(chunk, done))
-    if (!this.#result) this.#progress()
+    if (!this.#result) this.#recordProgress()
   }
 
   async #pause(delayMs: number, start?: (done: () => void) => unknown): Promise<void> {
@@ -210,13 +210,13 @@ class HttpExchange {
   #receive(response: IncomingMessage): void {
     const { statusCode: status = 0, headers } = response
     this.#isRefused = status >= 300
-    this.#progress()
+    this.#recordProgress()
     response.on('error', this.fail)
     const content = new ResponseContent(response, this.#sending.range)
     const end = (): void => this.#failOnThrow(() => this.#end({ status, headers, content: content.end() }))
     response.on('end', end)
     response.on('data', (chunk: Buffer) => {
-      this.#progress()
+      this.#recordProgress()
       if (content.add(chunk)) return
       end()
       this.#request.destroy()
@@ -237,7 +237,7 @@ class HttpExchange {
     this.#wake?.()
   }
 
-  #progress(): void {
+  #recordProgress(): void {
     this.#progressMs = this.#pool.clock.monoMs()
     this.#pool.progressMs = this.#progressMs
   }
@@ -247,7 +247,7 @@ class HttpExchange {
     const { clock, progressMs } = this.#pool
     const sinceMs = socket ? this.#progressMs : Math.max(this.#progressMs, progressMs)
     const { forwarder, idleMs, isRepeated, url } = this.#sending
-    const connectMs = isRepeated ? CONNECT_AGAIN_MS : CONNECT_MS
+    const connectMs = isRepeated ? RETRY_CONNECT_MS : CONNECT_TIMEOUT_MS
     const restMs = sinceMs + (socket?.connecting ? connectMs : idleMs) - clock.monoMs()
     if (restMs >= 1) this.#timer = clock.after(restMs, this.#checkTimeout)
     else if (forwarder && socket?.connecting) this.fail(new Error('no response in time'))

@@ -7,11 +7,11 @@ const DOCUMENT_BYTES_MAX = 16 << 20
 
 /** Collects the wanted part of a response, in one buffer if its length is known. */
 export class ResponseContent {
-  readonly #whole: Buffer | undefined
+  readonly #preallocated: Buffer | undefined
   readonly #chunks: Buffer[] = []
   readonly #bytesMax: number
-  #skip = 0
-  #filled = 0
+  #bytesToSkip = 0
+  #filledBytes = 0
 
   /**
    * @param range the requested part of an object; undefined for an XML response
@@ -26,29 +26,29 @@ export class ResponseContent {
         /^bytes (\d+)-(\d+)\/(?:(\d+)|\*)$/.exec(headers['content-range'] ?? '') ?? []
       if (Number(first) !== range.at) throw new S3Problem('the server returns another range than requested')
       total = size ? Number(size) : Number(last) + 1
-    } else this.#skip = range.at
+    } else this.#bytesToSkip = range.at
     this.#bytesMax = range.bytes
     if (!Number.isNaN(total))
-      this.#whole = Buffer.allocUnsafeSlow(Math.max(Math.min(range.bytes, total - range.at), 0))
+      this.#preallocated = Buffer.allocUnsafeSlow(Math.max(Math.min(range.bytes, total - range.at), 0))
     else if (!headers['transfer-encoding'])
       throw new S3Problem('the server returns an object without its length')
   }
 
   /** @returns false if the rest of the response is not needed */
   add(chunk: Buffer): boolean {
-    const from = Math.min(this.#skip, chunk.length)
-    const to = Math.min(chunk.length, from + this.#bytesMax - this.#filled)
-    if (this.#whole) chunk.copy(this.#whole, this.#filled, from, to)
+    const from = Math.min(this.#bytesToSkip, chunk.length)
+    const to = Math.min(chunk.length, from + this.#bytesMax - this.#filledBytes)
+    if (this.#preallocated) chunk.copy(this.#preallocated, this.#filledBytes, from, to)
     else if (to > from) this.#chunks.push(Buffer.from(chunk.subarray(from, to)))
-    this.#skip -= from
-    this.#filled += to - from
+    this.#bytesToSkip -= from
+    this.#filledBytes += to - from
     return to === chunk.length
   }
 
   /** @throws S3Problem */
   end(): Buffer {
-    if (this.#whole && this.#filled !== this.#whole.length)
+    if (this.#preallocated && this.#filledBytes !== this.#preallocated.length)
       throw new S3Problem('the server returns only a part of the requested range', 'retry')
-    return this.#whole ?? Buffer.concat(this.#chunks)
+    return this.#preallocated ?? Buffer.concat(this.#chunks)
   }
 }

@@ -4,7 +4,7 @@ import type { Keys, RequestHead } from './s3-packages.ts'
 
 export type Headers = RequestHead['headers']
 
-/** How an S3 service differs from AWS. Only the bucket probe shows whether its conditional writes work. */
+/** How an S3-compatible service differs from AWS. Whether its conditional writes work is tested separately. */
 export interface Dialect {
   /** Headers that make a write fail if the object exists. */
   readonly condition: Headers

@@ -16,7 +16,7 @@ export function documentOf(content: Buffer, { parseXml }: S3Packages): XmlNode |
   try {
     return text === '' ? undefined : parseXml(text).root
   } catch {
-    // Drop the parser's error, which may quote a token. Callers refuse a document without a name.
+    // Drop the parser's error, which may quote a secret token. Callers reject the empty document instead.
     return {}
   }
 }

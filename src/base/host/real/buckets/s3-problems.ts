@@ -44,12 +44,12 @@ const PERMISSIONS: Readonly<Record<RequestKind, string>> = {
   list: 's3:ListBucket',
   delete: 's3:DeleteObject',
 }
-const THROTTLED = /SlowDown|Throttl|RequestLimitExceeded|TooManyRequests/
-const TRANSIENT =
+const THROTTLING_CODES = /SlowDown|Throttl|RequestLimitExceeded|TooManyRequests/
+const TRANSIENT_CODES =
   /^(InternalError|ServiceUnavailable|RequestTimeout|ConditionalRequestConflict|OperationAborted|IncompleteBody|BadDigest|XAmzContentChecksumMismatch)$/
 const SKEW_MS_MAX = 15 * 60_000
 const HEADER_NAME = /^x-(amz|oss|cos|goog)(-[a-z]+\d{0,3}[a-z]{0,4}){1,8}$/i
-const CHECK_ENDPOINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
+const ENDPOINT_HINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
 
 export function problemOfRefusal(refusal: ErrorResponse, attempt: Attempt): S3Problem {
   const { accessKeyId, secretAccessKey, sessionToken } = attempt.keys
@@ -78,9 +78,9 @@ export function refusesCrc({ code, message }: Pick<ErrorResponse, 'code' | 'mess
 type Cause = readonly [text: string, remedy?: RetryAction]
 
 function transientCause({ status, code }: ErrorResponse): Cause | undefined {
-  if (status === 429 || THROTTLED.test(code)) return ['the server throttles requests', 'retry']
+  if (status === 429 || THROTTLING_CODES.test(code)) return ['the server throttles requests', 'retry']
   if (status === 507) return ['the server has no space left']
-  if ((status >= 500 && status !== 501) || status === 408 || TRANSIENT.test(code))
+  if ((status >= 500 && status !== 501) || status === 408 || TRANSIENT_CODES.test(code))
     return ['the server could not complete the request', 'retry']
   return undefined
 }
@@ -123,13 +123,13 @@ function regionCause(refusal: ErrorResponse, { region }: Attempt): Cause | undef
 
 function otherCause({ status, code, message }: ErrorResponse, { kind, url }: Attempt): Cause {
   if (status >= 300 && status < 400)
-    return [`${url.origin} redirects requests, and TernMQ follows no redirect. ${CHECK_ENDPOINT}`]
+    return [`${url.origin} redirects requests, and TernMQ follows no redirect. ${ENDPOINT_HINT}`]
   if (code === 'SecondLevelDomainForbidden' || code === 'PathStyleDomainForbidden')
     return [`${url.origin} requires the bucket in the host name. Set tieredStoreAddressing=host`]
   if (status === 413)
     return [`${url.origin} refuses an object of this size. Raise the limit of the server or its proxy`]
   if (code === '' || message.includes('API port'))
-    return [`${url.origin} does not respond like an S3 server. ${CHECK_ENDPOINT}`]
+    return [`${url.origin} does not respond like an S3 server. ${ENDPOINT_HINT}`]
   if (/kms|encrypt/i.test(code + message))
     return [
       `encryption failed: ${message}. Check tieredStoreEncryption, tieredStoreKmsKeyId and the key's policy`,
@@ -165,17 +165,17 @@ export function problemOfConnection(error: unknown, { origin }: URL): S3Problem 
     return problem('the access key, session token or KMS key has an invalid character')
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
     return problem(
-      `the certificate of ${origin} is for another host. ${CHECK_ENDPOINT}, and tieredStoreAddressing`,
+      `the certificate of ${origin} is for another host. ${ENDPOINT_HINT}, and tieredStoreAddressing`,
     )
   if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID')
     return problem(`the certificate of ${origin} is not valid now. Renew it, or correct the clock`)
   if (/CERT|UNABLE_TO_VERIFY/.test(code))
     return problem(`the certificate of ${origin} is not trusted. Set AWS_CA_BUNDLE to the file of its CA`)
   if (/^(EPROTO|ERR_SSL_|HPE_)/.test(code))
-    return problem(`${origin} uses another protocol. ${CHECK_ENDPOINT}, with http or https`, 'retryOnce')
+    return problem(`${origin} uses another protocol. ${ENDPOINT_HINT}, with http or https`, 'retryOnce')
   if (code === 'ECONNRESET' || code === 'EPIPE')
-    return new S3Problem(`${origin} closed the connection. ${CHECK_ENDPOINT}, and the server`, 'retry')
-  return problem(`${origin} cannot be reached. ${CHECK_ENDPOINT}, and the server`, 'retryOnce')
+    return new S3Problem(`${origin} closed the connection. ${ENDPOINT_HINT}, and the server`, 'retry')
+  return problem(`${origin} cannot be reached. ${ENDPOINT_HINT}, and the server`, 'retryOnce')
 }
 
 /** Returns the first line of an external text, with known secrets and token-like words masked. */

@@ -7,7 +7,7 @@ import { connect } from 'node:tls'
 import type { EnvVariables, RequestHead } from './s3-packages.ts'
 import { problemOfProxy, S3Problem } from './s3-problems.ts'
 
-const TUNNEL_MS = 10_000
+const TUNNEL_TIMEOUT_MS = 10_000
 const LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])$/
 
 /**
@@ -69,7 +69,7 @@ export function requestTo(
 /** Connects through a tunnel of the proxy, if the host has one. The proxy sees only the host and the port. */
 export class TunnelAgent extends https.Agent {
   readonly #variables: EnvVariables
-  readonly #opening = new Set<ClientRequest>()
+  readonly #pendingTunnels = new Set<ClientRequest>()
 
   constructor(variables: EnvVariables, options: https.AgentOptions) {
     super(options)
@@ -85,9 +85,14 @@ export class TunnelAgent extends https.Agent {
     const proxy = proxyOf(url, this.#variables)
     if (!proxy || url.origin === proxy.origin) return super.createConnection(options)
     const head = { method: 'CONNECT', path, headers: { host: path } }
-    const request = requestTo(proxy, { ...head, agent: false, timeout: TUNNEL_MS, ca: this.options.ca })
-    this.#opening.add(request)
-    request.on('close', () => this.#opening.delete(request))
+    const request = requestTo(proxy, {
+      ...head,
+      agent: false,
+      timeout: TUNNEL_TIMEOUT_MS,
+      ca: this.options.ca,
+    })
+    this.#pendingTunnels.add(request)
+    request.on('close', () => this.#pendingTunnels.delete(request))
     request.on('timeout', () => request.destroy(new Error('no response in time')))
     request.on('error', (error) => done(problemOfProxy(error, proxy, url)))
     request.on('connect', ({ statusCode = 0 }, socket) => {
@@ -101,7 +106,7 @@ export class TunnelAgent extends https.Agent {
   }
 
   override destroy(): void {
-    for (const request of this.#opening) request.destroy()
+    for (const request of this.#pendingTunnels) request.destroy()
     super.destroy()
   }
 }

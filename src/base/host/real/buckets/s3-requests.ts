@@ -156,7 +156,7 @@ export class S3Requests {
       host: url.host,
       'user-agent': 'ternmq',
       'x-amz-date': new Date(this.#parts.clock.nowMs()).toISOString().replace(/[:-]|\.\d+/g, ''),
-      // the signed checksum protects a body against damage, at a fraction of the CPU time of SHA-256
+      // Skip the body's SHA-256: the signed checksum header detects damage at a fraction of the CPU time.
       'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
     }
     const head = { method: METHODS[kind], path: this.#pathOf(target, url.pathname), headers }

@@ -4,7 +4,7 @@ import { int32At, int64At, putInt32, putInt64 } from '../../../../protocol/bytes
 export const TimerKind = {
   /** Deliver the message to its topic. */
   DELIVER: 1,
-  /** Like `DELIVER`, for a message that requested a delay instead of a delivery time. */
+  /** Deliver the message to its topic. It has requested a relative delay, so a clock jump shifts its due time. */
   DELIVER_AFTER: 9,
   /** Store the message again, because it would expire with its log file before it is due. */
   ROLL: 2,
@@ -34,7 +34,7 @@ export const TIMER_BEGIN: TimerPosition = { dueMs: 0, queueOffset: 0 }
 /** Returns how far an entry's due time moves when the wall clock jumps. Delays move, to keep their duration. */
 export function dueTimeShiftOf({ kind }: TimerEntry, byMs: number): number {
   if (kind === TimerKind.DELIVER) return 0
-  // A recall only moves earlier, because it must precede its message, whether or not that one moves.
+  // On a clock jump, a recall only moves earlier: it must precede its message, whether or not that one moves.
   return kind === TimerKind.DELETE ? Math.min(byMs, 0) : byMs
 }
 

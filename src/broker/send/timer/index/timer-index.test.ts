@@ -29,7 +29,7 @@ async function taken(index: TimerIndex, countMax = Number.POSITIVE_INFINITY): Pr
     const { first } = index
     if (!first) break
     offsets.push(first.queueOffset)
-    index.take()
+    index.removeFirst()
   }
   return offsets
 }
@@ -224,7 +224,7 @@ describe('TimerIndex', () => {
     const { index } = opened()
     assert.equal(index.first, undefined)
     index.add(entryOf(0, 5))
-    index.take()
+    index.removeFirst()
     assert.deepEqual(index.position, positionAfter(entryOf(0, 5)))
   })
 })

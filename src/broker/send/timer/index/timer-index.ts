@@ -31,7 +31,7 @@ export class TimerIndex {
   readonly #dir: string
   #heap = new TimerHeap()
   #runs: TimerRun[] = []
-  /** Files that are no longer part of a snapshot. */
+  /** Run files that the index has replaced. They are deleted once no snapshot lists them. */
   #unused: TimerRun[] = []
   /** Position after the last timer that was taken. */
   #position: TimerPosition = TIMER_BEGIN
@@ -105,7 +105,7 @@ export class TimerIndex {
   /** Adds a timer. If it is due before the last one that was taken, it becomes the next one. */
   add(entry: TimerEntry): void {
     const isLate = compareTimers(entry, this.#position) < 0
-    // A late timer gets the current due time. It sorts last among equals, because its queue offset is the highest.
+    // A timer that is already overdue is indexed at the current position, after the timers with the same due time.
     this.#heap.add(isLate ? { ...entry, dueMs: this.#position.dueMs } : entry)
   }
 
@@ -142,7 +142,7 @@ export class TimerIndex {
         if (!first) return
         // Skip duplicates, because a timer may be in two runs.
         if (!isBefore(first, copy.#position)) yield first
-        copy.take()
+        copy.removeFirst()
       }
     } finally {
       copy.close()
@@ -150,7 +150,7 @@ export class TimerIndex {
   }
 
   /** Removes the first timer. */
-  take(): void {
+  removeFirst(): void {
     const source = this.#sourceOfNextTimer()
     const entry = source?.first
     if (!entry) return
@@ -170,7 +170,7 @@ export class TimerIndex {
   }
 
   /**
-   * Writes all frozen runs and syncs them to disk.
+   * Writes the runs that are still only in memory, and syncs them to disk.
    * @param done all timers before this position are done
    * @returns the runs that the snapshot must list
    * @throws the disk's error

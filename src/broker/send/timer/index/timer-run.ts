@@ -123,7 +123,7 @@ export class TimerRun {
       else high = middle
     }
     this.#next = low
-    // Drop the block, which may be before the new position. An unsaved run must keep all entries in memory.
+    // Drop the cached block, which may be before the new position. An unsaved run has no other copy, so it keeps it.
     if (this.#isDurable) this.#drop()
   }
 
@@ -148,7 +148,7 @@ export class TimerRun {
     if (this.#isDurable) return
     const file = this.#open('create')
     try {
-      // Truncate first: after a failed sync, ext4 does not write the old pages again otherwise.
+      // Truncate first, because after a failed sync ext4 would silently drop writes to the same pages.
       file.truncateSync(0)
       for (let at = 0; at < this.#block.length; ) at += await file.write([this.#block.subarray(at)], at)
       await file.datasync()

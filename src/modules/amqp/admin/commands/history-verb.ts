@@ -1,5 +1,10 @@
 import { required } from '../../../../admin/option.ts'
-import { trendOutput, trendRange, trendsAt, trendTexts } from '../../../../admin/reports/trend-output.ts'
+import {
+  trendOutput,
+  trendRangeOption,
+  trendsAt,
+  trendTexts,
+} from '../../../../admin/reports/trend-output.ts'
 import { type Verb, verb } from '../../../../admin/verb.ts'
 import { newestFirst } from '../../../../admin/verb-specs.ts'
 import { amqpCalls } from '../calls.ts'
@@ -9,7 +14,7 @@ const queueHistoryVerb = verb('queue', 'history', {
   about: 'show the past rates, length and size of a queue, and when it will be empty',
   ...trendTexts,
   positional: ['queue'],
-  options: { queue: required('queue', 'name of the queue'), range: trendRange, ...vhostOptions },
+  options: { queue: required('queue', 'name of the queue'), range: trendRangeOption, ...vhostOptions },
   api: { changes: false, rows: 'HistoryStep', record: 'Forecast' },
   mcp: { about: 'Past rates and length of one AMQP queue, newest first.', paging: 'skip', rank: newestFirst },
   async run(context, { broker, cluster, ...fields }) {

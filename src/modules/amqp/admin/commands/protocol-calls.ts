@@ -9,9 +9,9 @@ import { locateVhost, vhostMasterOf } from './vhost-location.ts'
 
 interface ProtocolCalls {
   readonly options: Readonly<Record<keyof BrokerChoice, Option<string | undefined>>>
-  /** Finds a broker that serves the protocol. Falls back to the first master, which may still have old data. */
+  /** Finds a broker with the protocol's port. Falls back to the first master, whose store may still have its data. */
   entryBrokerOf(context: VerbContext, choice: BrokerChoice): Promise<string>
-  /** Returns the address of the broker that has the virtual host. Default: `/`, which also has the MQTT sessions. */
+  /** Returns the address of the broker that has a virtual host. The default one, `/`, also has the MQTT sessions. */
   addressOf(context: VerbContext, choice: BrokerChoice & { readonly vhost?: unknown }): Promise<string>
   /** Sends a request to the virtual host's broker. The command's other options become header fields. */
   ask<Report = JsonTable>(
@@ -29,7 +29,7 @@ export function protocolCalls(protocol: 'amqp' | 'mqtt'): ProtocolCalls {
     const first = masters[0] as BrokerAddress
     if (choice.broker !== undefined) return first.address
     for (const { address } of masters)
-      if ((await context.dialects.servedAt(address)).some(({ name }) => hasDataOf(name, protocol)))
+      if ((await context.dialects.enabledDialectsAt(address)).some(({ name }) => hasDataOf(name, protocol)))
         return address
     if ((await locateVhost(context.cluster, first.address, '/')).ownGroup === undefined)
       context.warn(`no running master has ${protocol}ListenPort, so ${first.brokerName} is used`)

@@ -89,7 +89,7 @@ const browse = verb('queue', 'browse', {
     const items: JsonTable[] = []
     const decoded = new DecodedRows(context)
     let [total, bytes] = [Number.POSITIVE_INFINITY, 0]
-    // Request several pages, because a page has few messages if they are large, even with cut bodies.
+    // Request several pages, because large messages fill a page early, even if their bodies are truncated.
     while (items.length < Math.min(input.max, total - input.skip) && bytes < BROWSED_BYTES_MAX) {
       const rest = { ...input, broker, skip: input.skip + items.length, max: input.max - items.length }
       const page = await askHosts<VhostPage<BrowsedMessage>>(context, amqpCalls.TERN_BROWSE_QUEUE, rest)

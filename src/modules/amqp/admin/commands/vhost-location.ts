@@ -5,7 +5,7 @@ import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import type { VhostLocation } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
 
-/** Asks a broker which group has a virtual host. A broker that lacks this request is in no catalogue. */
+/** Asks a broker which group has a virtual host. The result is empty if the broker does not support the request. */
 export async function locateVhost(cluster: Cluster, address: string, vhost: string): Promise<VhostLocation> {
   try {
     return decodeJsonReport((await cluster.broker(address, amqpCalls.TERN_LOCATE_VHOST, { vhost })).body)

@@ -11,7 +11,7 @@ interface VhostRequestTarget {
 }
 
 /**
- * Picks the broker for a create or delete request. In a catalogue, any broker can do that, even for a stopped group.
+ * Picks the broker that gets a request to create or delete a virtual host. With a catalogue, any broker will do.
  * @param mayMove whether to pick the virtual host's current group if the user has chosen another group
  */
 export async function chooseRequestTarget(

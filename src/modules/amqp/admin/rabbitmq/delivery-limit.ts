@@ -14,8 +14,8 @@ const RISK_WARNING = 'RabbitMQ would drop those at their delivery limit if this 
 const ACCEPT_RISK_HINT = 'add --ignore-delivery-limit'
 
 /**
- * Returns why a queue must not be read: a requeue could drop messages at the delivery limit. RabbitMQ 4 has a default
- * limit, and a negative value lifts only that default.
+ * Returns why a RabbitMQ queue must not be read: requeuing could drop messages at its delivery limit. RabbitMQ 4 has a
+ * default limit; a negative value lifts only that default.
  */
 export function deliveryLimitRefusal(queue: LimitedQueue, version: string): string | undefined {
   if (queue.type !== 'quorum') return undefined

@@ -106,7 +106,7 @@ async function moveQueue(
     const left = await host.move(
       name,
       async (batch) => {
-        // Refuse at the first, empty batch, before consuming. The consumer's end would delete unmoved messages.
+        // Refuse an auto-delete queue before consuming, because RabbitMQ would delete it when the consumer ends.
         if (queue.auto_delete)
           throw new MqError(
             'refused',

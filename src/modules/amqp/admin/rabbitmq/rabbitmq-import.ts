@@ -54,7 +54,7 @@ export async function importRabbitmq(context: VerbContext, input: UrlImport): Pr
   return reportOutput(report)
 }
 
-/** RabbitMQ shows the policies of a new queue only with its next statistics, which it collects every 5 s. */
+/** Fetches RabbitMQ's queues, and polls until they show their policies, which can take 5 s for a new queue. */
 async function queuesWithPolicies(
   { clock }: VerbContext,
   source: ManagementApi,
@@ -76,7 +76,7 @@ async function amqpUrlOf(source: ManagementApi, given: string | undefined): Prom
   )
   const [scheme, name] = protocol === 'https:' ? ['amqps', 'amqp/ssl'] : ['amqp', 'amqp']
   const found = listeners.find((each) => each.protocol === name)
-  // Trust the reported AMQP port only without port mapping. Otherwise it could be another broker's.
+  // Trust the reported AMQP port only if the API port is not remapped, or it could be another broker's.
   if (found && listeners.some((each) => String(each.port) === port))
     return new URL(`${scheme}://${hostname}:${found.port}`)
   throw new MqError(

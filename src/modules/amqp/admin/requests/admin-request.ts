@@ -79,7 +79,7 @@ export class AdminRequest implements Actor, VisibleQueues {
     return host !== undefined && this.#login !== undefined && new VhostPermit(this.#login, host).sees(name)
   }
 
-  /** Like `sees`, but the virtual host may have been deleted. Only administrators see the name then. */
+  /** Whether the user may see a queue's name. If its virtual host was deleted, only administrators may. */
   maySeeDeleted(vhost: string, name: string): boolean {
     return this.amqp.vhosts.find(vhost)
       ? this.maySee(vhost, name)
@@ -95,7 +95,7 @@ export class AdminRequest implements Actor, VisibleQueues {
   }
 }
 
-/** Refuses new data while the protocol is off: no client could use it, and it would upgrade the store format. */
+/** Refuses to create data while the protocol's port is off: it would be unusable, yet upgrade the store format. */
 export function requirePort({ broker, management }: AdminParts, protocol: string, usualPort: number): void {
   if (broker.catalogue.isJoined || management.protocols().some((each) => hasDataOf(each, protocol))) return
   throw new MqError(

@@ -42,7 +42,7 @@ export const queueOperations: VhostOperations<RequestName> = {
 
   TERN_GET_QUEUE_TREND(request, adminRequest) {
     const [vhost, name] = [request.text('vhost'), request.optionalText('queue') ?? '']
-    // Try `sees` first, because `openVhost` fails on a follower, which has not loaded the queues.
+    // Try `maySee` first, because `openVhost` fails on a follower, which has not loaded the queues.
     if (!adminRequest.maySee(vhost, name)) adminRequest.openVhost().permit.checkInspect('queue', name)
     return trendsOf(adminRequest.broker).read({ kind: 'queue', vhost, name }, trendRangeOf(request))
   },

@@ -45,7 +45,7 @@ export const vhostOperations: VhostOperations<
       nameOf(request, 'vhost'),
     ]
     const group = vhostDirectory.otherGroupOf(name) ?? catalogue.group
-    // Two groups can have claimed this name. A repeated command must not delete the other group's virtual host.
+    // Delete only at the requested group, because another group can have a virtual host of the same name.
     const isMeant = group === (request.optionalText('group') ?? group)
     return { isMissing: !(isMeant && (await vhostDirectory.delete(name))) }
   },

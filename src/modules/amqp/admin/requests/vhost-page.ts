@@ -6,7 +6,7 @@ import { PAGE_BYTES_MAX, PAGE_ITEMS_MAX, type VhostPage } from '../../model/type
 import { readCount } from './vhost-fields.ts'
 
 interface Listing<Item> {
-  /** The items to page through. An undefined item is only a chance to pause: see `pageOf`. */
+  /** The items to page through. The iterator may yield undefined to let a long search pause. */
   readonly items: Iterable<Item | undefined>
   /** Returns the text by which an item is searched and sorted. */
   readonly nameOf: (item: Item) => string

@@ -33,9 +33,9 @@ export class Channel extends ChannelOutput {
   consuming: Deliveries | undefined
   lastQueue = ''
   hasPublished = false
-  /** Whether the next `stored()` must wait for an fsync. */
+  /** Whether the next wait for this channel's changes (`stored()`) includes an fsync. */
   needsSync: SyncNeed = false
-  /** Whether the next `stored()` fails if a replica is missing. */
+  /** Whether the next wait for this channel's changes (`stored()`) fails if a replica is missing. */
   needsReplicas = false
 
   get deliveries(): Deliveries {
@@ -148,7 +148,7 @@ export class Channel extends ChannelOutput {
   }
 }
 
-/** Waits until all changes are stored. Consumers must work without a replica, so only `needsReplicas` fails then. */
+/** Waits until all changes are stored. A missing replica is an error only if `needsReplicas` is set. */
 export function whenChangesStored(
   { confirmations, queues }: Broker,
   needsSync: SyncNeed = false,

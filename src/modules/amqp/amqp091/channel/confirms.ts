@@ -62,7 +62,7 @@ export class Confirms {
     return this.#openBatch
   }
 
-  /** Sends confirms in order. `multiple` covers all earlier messages, so no batch may overtake another. */
+  /** Sends the confirms in publish order, because an ack with `multiple` also covers all earlier messages. */
   #send(): void {
     const batches = this.#batches
     for (let batch = batches[0]; batch?.isStored !== undefined && this.#output.isOpen; batch = batches[0]) {

@@ -9,7 +9,7 @@ import type { DeliveryHolder } from './unacked.ts'
 /** The credit of a consumer without acknowledgements or without a prefetch limit. */
 const UNLIMITED_CREDIT = 65_535
 
-/** RabbitMQ's default prefetch for quorum queues. A consumer crash raises the delivery count of all its messages. */
+/** RabbitMQ's default prefetch for quorum queues. It bounds how many deliveries fail when a consumer crashes. */
 const QUORUM_PREFETCH = 2000
 
 /** The estimated memory of a consumer, including the dispatcher of its queue. */
@@ -43,7 +43,7 @@ export class Consumer implements Receiver, DeliveryHolder {
   readonly #tag: string
   readonly #needsAck: boolean
   readonly #isExclusive: boolean
-  /** The consumer arguments as JSON, whose memory is easy to count. */
+  /** The consumer's arguments, kept as JSON text so that their memory is easy to measure. */
   readonly #arguments: string
   readonly #defaultPrefetch: number
   #unackedCount = 0

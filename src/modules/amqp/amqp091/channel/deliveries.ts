@@ -98,7 +98,7 @@ export class Deliveries implements ConsumerOwner {
     else this.#notifyCancelled(tag)
   }
 
-  /** Delays cancel notifications until `work` has ended. */
+  /** Delays `basic.cancel` notifications until `work` has ended, so that its reply is sent first. */
   async holdCancels(work: () => Promise<void> | void): Promise<void> {
     const tags: string[] = []
     this.#heldCancels = tags
@@ -132,7 +132,8 @@ export class Deliveries implements ConsumerOwner {
           routingKey: message.key,
           messageCount: queues.statusOf(queue).ready,
         })
-        if (output.isOpen) output.session.parts.amqp.vhosts.traffic[needsAck ? 'got' : 'gotWithoutAck']++
+        if (output.isOpen)
+          output.session.parts.amqp.vhosts.traffic[needsAck ? 'basicGetsWithAck' : 'basicGetsWithoutAck']++
         if (output.isOpen) this.#sendContent(message, delivery, holder)
         else delivery.release(false)
         done()

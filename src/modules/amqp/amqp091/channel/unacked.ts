@@ -17,7 +17,7 @@ export interface DeliveryHolder {
   settled(): void
 }
 
-interface Held {
+interface UnackedDelivery {
   readonly tag: number
   readonly delivery: Delivery
   readonly holder: DeliveryHolder
@@ -29,13 +29,13 @@ export class Unacked {
   /** The queues of the unacknowledged deliveries. May still include queues of settled ones. */
   queues = new Set<Queue>()
   /** The unacknowledged deliveries by delivery tag, in ascending order. */
-  #held = new Map<number, Held>()
-  readonly #uncommitted: (readonly [Held, SettleAction])[] = []
-  /** A lower bound for the delivery tags in `#held`. */
+  #unackedByTag = new Map<number, UnackedDelivery>()
+  readonly #uncommitted: (readonly [UnackedDelivery, SettleAction])[] = []
+  /** A lower bound for the tags of the unacknowledged deliveries. */
   #tagMin = 1
   #tagMax = 0
-  /** No acknowledgement times out before this tick, unless a policy has lowered its timeout. */
-  #checkTicks = Number.POSITIVE_INFINITY
+  /** The earliest tick at which a delivery can time out, unless a policy has lowered the timeout since. */
+  #nextTimeoutTick = Number.POSITIVE_INFINITY
   readonly #timeoutMsOf: (holder: DeliveryHolder) => number
 
   constructor(timeoutMsOf: (holder: DeliveryHolder) => number) {
@@ -43,16 +43,16 @@ export class Unacked {
   }
 
   get count(): number {
-    return this.#held.size + this.#uncommitted.length
+    return this.#unackedByTag.size + this.#uncommitted.length
   }
 
-  add(held: Held): void {
+  add(held: UnackedDelivery): void {
     if (this.queues.size > 2 * this.count + 16)
       this.queues = new Set(Array.from(this.#all(), ({ holder }) => holder.queue))
     this.queues.add(held.holder.queue)
-    this.#held.set(held.tag, held)
+    this.#unackedByTag.set(held.tag, held)
     this.#tagMax = held.tag
-    this.#checkTicks = Math.min(this.#checkTicks, this.#timeoutTickOf(held))
+    this.#nextTimeoutTick = Math.min(this.#nextTimeoutTick, this.#timeoutTickOf(held))
   }
 
   /**
@@ -61,7 +61,7 @@ export class Unacked {
    * @throws HostError if the tag is unknown
    */
   settle(tag: number, isMultiple: boolean, verdict: SettleAction, awaitsCommit: boolean): Steps | undefined {
-    const last = this.#held.get(tag)
+    const last = this.#unackedByTag.get(tag)
     if (!last && !(isMultiple && tag === 0)) throw invalidRequest(`unknown delivery tag ${tag}`)
     if (last && !isMultiple) this.#settleOne(last, verdict, awaitsCommit)
     else if (last && tag - this.#tagMin < UNSLICED_DELIVERIES_MAX)
@@ -75,7 +75,7 @@ export class Unacked {
     if (this.count < UNSLICED_DELIVERIES_MAX) this.rollBack()
     yield* forEachInSteps(this.#all(), (held) => applySettlement(held, verdict))
     this.#uncommitted.length = 0
-    this.#held.clear()
+    this.#unackedByTag.clear()
   }
 
   commit(): void {
@@ -84,38 +84,38 @@ export class Unacked {
 
   rollBack(): void {
     if (this.#uncommitted.length === 0) return
-    const all = [...this.#uncommitted.splice(0).map(([held]) => held), ...this.#held.values()]
-    this.#held = new Map()
+    const all = [...this.#uncommitted.splice(0).map(([held]) => held), ...this.#unackedByTag.values()]
+    this.#unackedByTag = new Map()
     this.#tagMin = 1
-    this.#checkTicks = 0
-    for (const held of all.sort((one, other) => one.tag - other.tag)) this.#held.set(held.tag, held)
+    this.#nextTimeoutTick = 0
+    for (const held of all.sort((one, other) => one.tag - other.tag)) this.#unackedByTag.set(held.tag, held)
   }
 
   /** Returns the holder of a delivery whose acknowledgement has timed out. */
   timedOutHolder(ticks: number): DeliveryHolder | undefined {
-    const [oldest] = this.#held.values()
-    if (!oldest || ticks < Math.min(this.#checkTicks, this.#timeoutTickOf(oldest))) return undefined
-    this.#checkTicks = Number.POSITIVE_INFINITY
-    for (const held of this.#held.values()) {
-      this.#checkTicks = Math.min(this.#checkTicks, this.#timeoutTickOf(held))
-      if (ticks >= this.#checkTicks) return held.holder
+    const [oldest] = this.#unackedByTag.values()
+    if (!oldest || ticks < Math.min(this.#nextTimeoutTick, this.#timeoutTickOf(oldest))) return undefined
+    this.#nextTimeoutTick = Number.POSITIVE_INFINITY
+    for (const held of this.#unackedByTag.values()) {
+      this.#nextTimeoutTick = Math.min(this.#nextTimeoutTick, this.#timeoutTickOf(held))
+      if (ticks >= this.#nextTimeoutTick) return held.holder
     }
     return undefined
   }
 
-  /** The tick at which a delivery times out. The first tick may come at once, so it is not counted. */
-  #timeoutTickOf({ holder, sinceTicks }: Held): number {
+  /** The tick at which a delivery times out. The first tick after the delivery is not counted, as it can be short. */
+  #timeoutTickOf({ holder, sinceTicks }: UnackedDelivery): number {
     return sinceTicks + 1 + this.#timeoutMsOf(holder) / 1000
   }
 
-  *#all(): Iterable<Held> {
+  *#all(): Iterable<UnackedDelivery> {
     for (const [held] of this.#uncommitted) yield held
-    yield* this.#held.values()
+    yield* this.#unackedByTag.values()
   }
 
   *#settleInSteps(last: number, verdict: SettleAction, awaitsCommit: boolean): Steps {
-    const isDense = last - this.#tagMin < this.#held.size
-    const tags = isDense ? undefined : this.#held.keys()
+    const isDense = last - this.#tagMin < this.#unackedByTag.size
+    const tags = isDense ? undefined : this.#unackedByTag.keys()
     for (let count = 1; this.#tagMin <= last; count++) {
       if (tags) this.#tagMin = tags.next().value ?? last + 1
       this.#settleUpTo(Math.min(this.#tagMin, last), verdict, awaitsCommit)
@@ -123,23 +123,23 @@ export class Unacked {
     }
   }
 
-  /** Loops over tags, because each new Map iterator rescans deleted entries: quadratic time without a prefetch. */
+  /** Settles all deliveries up to a tag. It loops over tags, because iterating the Map would take quadratic time. */
   #settleUpTo(tag: number, verdict: SettleAction, awaitsCommit: boolean): void {
     while (this.#tagMin <= tag) {
-      const held = this.#held.get(this.#tagMin++)
+      const held = this.#unackedByTag.get(this.#tagMin++)
       if (held) this.#settleOne(held, verdict, awaitsCommit)
     }
   }
 
-  #settleOne(held: Held, verdict: SettleAction, awaitsCommit: boolean): void {
-    this.#held.delete(held.tag)
+  #settleOne(held: UnackedDelivery, verdict: SettleAction, awaitsCommit: boolean): void {
+    this.#unackedByTag.delete(held.tag)
     if (awaitsCommit) this.#uncommitted.push([held, verdict])
     else applySettlement(held, verdict)
   }
 }
 
-function applySettlement({ delivery, holder }: Held, verdict: SettleAction): void {
-  // Free the credit first, so that the channel chooses which of its queues delivers next.
+function applySettlement({ delivery, holder }: UnackedDelivery, verdict: SettleAction): void {
+  // Free the prefetch credit before settling, so that the channel chooses which queue delivers next.
   holder.settled()
   if (verdict === 'ack') delivery.ack()
   else if (verdict === 'reject') delivery.reject()

@@ -86,7 +86,7 @@ function writeMethod(writer: WireWriter, id: number, values: Readonly<Record<str
   writer.long(id)
   for (const [index, [field, type]] of fields.entries()) {
     if (type === 'bit') {
-      // `bits` needs no reset, because no method has a second group of bit fields.
+      // The accumulator `bits` is never reset, because no AMQP method has two groups of bit fields.
       bits |= Number(values[field] === true) << bitCount++
       if (fields[index + 1]?.[1] !== 'bit') writer.octet(bits)
     } else writeField(writer, type, values[field])

@@ -39,7 +39,7 @@ export const PROPERTIES: readonly Property[] = (Object.keys(TYPES) as Name[]).ma
   flag: 0x8000 >> index,
 }))
 
-/** Property flag bits that AMQP does not use. They are never sent, so stored properties can use them. */
+/** The property flag bits that AMQP leaves unused. The broker sets them only in stored messages, never on the wire. */
 export const SPARE_FLAGS = 3
 
 /** Properties to set. Undefined removes a property. Headers are merged field by field. */

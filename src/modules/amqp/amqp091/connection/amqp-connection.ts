@@ -85,7 +85,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     const isLeaving = this.#phase === 'leaving'
     // A client without `authentication_failure_close` expects a refused login to just close the socket.
     const isSilent =
-      !this.#handshake || (error.code === REPLY_CODES.ACCESS_REFUSED && !this.#handshake.takesLoginFailure)
+      !this.#handshake || (error.code === REPLY_CODES.ACCESS_REFUSED && !this.#handshake.supportsAuthFailure)
     if (verdict !== 'abandon')
       this.#parts.log.warn({ peer: this.address, reason: error.message }, 'closed an AMQP connection')
     this.#endSession('closing', verdict)
@@ -144,7 +144,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     return this.#frames.restBytes
   }
 
-  /** Also true between the frames of a large message, because a client that stops there holds memory. */
+  /** Whether the broker awaits more data, also within a large message: a client that stops there holds memory. */
   protected override waitsForPeer(): boolean {
     return super.waitsForPeer() || (!this.isStalled && this.memory.expectedBytes > 0)
   }
@@ -170,7 +170,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     return !this.#isSocketLost && super.isBackedUp(bytesMax)
   }
 
-  /** Keeps throttled messages waiting after the socket closes, so that a reconnect cannot bypass the quota. */
+  /** Whether to keep the connection after its socket closes, so that reconnecting cannot bypass the send quota. */
   protected override outlastsSocket(): boolean {
     this.#isSocketLost = this.session?.isThrottled === true
     if (this.#isSocketLost) this.session?.window.close()

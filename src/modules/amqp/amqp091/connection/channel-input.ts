@@ -83,7 +83,7 @@ export class ChannelInput {
     const ownId = type === METHOD_FRAME ? methodIdOf(payload) : 0
     const id = expected === METHOD_FRAME ? ownId : PUBLISH
     try {
-      if (!this.channel.isOpen) this.#whileClosing(ownId)
+      if (!this.channel.isOpen) this.#handleWhileClosing(ownId)
       else if (type !== expected)
         throw new AmqpError('UNEXPECTED_FRAME', UNEXPECTED_FRAME_TEXTS[expected] ?? '')
       else if (id === PUBLISH) this.#assembleMessage(type, payload)
@@ -101,7 +101,7 @@ export class ChannelInput {
     const backlog = this.#backlog
     if (!backlog || this.work || this.#timer) return false
     const { command, id } = backlog.first
-    if (!this.#attempt(id, command) || !this.#backlog) return true
+    if (!this.#tryCommand(id, command) || !this.#backlog) return true
     this.#setBlocked(undefined)
     this.#owner.countBacklog(-backlog.shift())
     if (backlog.bytes === 0) this.#backlog = undefined
@@ -153,13 +153,13 @@ export class ChannelInput {
   }
 
   #runOrEnqueue(id: number, command: Command): void {
-    if (this.isIdle && this.#attempt(id, command)) return
+    if (this.isIdle && this.#tryCommand(id, command)) return
     this.#backlog ??= new CommandBacklog()
     this.#owner.countBacklog(this.#backlog.add(id, command))
   }
 
   /** Tries to run a command. @returns false if it must be retried */
-  #attempt(id: number, command: Command): boolean {
+  #tryCommand(id: number, command: Command): boolean {
     try {
       if (command instanceof WireReader) this.#handle(id, command)
       else this.channel.publish(command)
@@ -229,7 +229,7 @@ export class ChannelInput {
   }
 
   /** Drops all frames after a channel error, until the client sends `channel.close-ok`. */
-  #whileClosing(id: number): void {
+  #handleWhileClosing(id: number): void {
     const { number } = this.channel
     if (id === CLOSE) new ChannelOutput(this.#owner, number).send('channel.close-ok')
     else if (id === CLOSE_OK) this.#owner.remove(number)

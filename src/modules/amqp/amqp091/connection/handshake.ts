@@ -8,7 +8,7 @@ import type { AmqpParts, NegotiatedOptions } from '../channel/session.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, PROTOCOL_HEADER } from '../codec/frames.ts'
 import { type Fields, type MethodName, methodFrame } from '../codec/methods.ts'
-import { offeredMechanisms, proofOf } from './mechanisms.ts'
+import { offeredMechanisms, parseSaslResponse } from './mechanisms.ts'
 
 const CAPABILITIES: Table = {
   publisher_confirms: true,
@@ -35,7 +35,7 @@ export class Handshake implements NegotiatedOptions {
   properties = '{}'
   takesCancels = false
   takesBlocked = false
-  takesLoginFailure = true
+  supportsAuthFailure = true
   changesRunningPrefetch = false
   frameBytesMax = FRAME_BYTES_MAX
   channelsMax: number
@@ -48,7 +48,7 @@ export class Handshake implements NegotiatedOptions {
   /** The client's `connection.start-ok` frame, kept for a replay if another group has the virtual host. */
   #startOk: Buffer | undefined
 
-  /** Sends `connection.start`, unless another group has negotiated with the client. */
+  /** Sends `connection.start`, unless the client was forwarded by a broker group that has already sent it. */
   constructor(parts: AmqpParts, peer: AmqpPeer, tls: TlsFacts | undefined) {
     const { broker, settings } = parts
     this.#parts = parts
@@ -79,9 +79,12 @@ export class Handshake implements NegotiatedOptions {
     this.properties = JSON.stringify(clientProperties)
     this.takesCancels = capabilities.consumer_cancel_notify === true
     this.takesBlocked = capabilities['connection.blocked'] === true
-    this.takesLoginFailure = capabilities.authentication_failure_close === true
+    this.supportsAuthFailure = capabilities.authentication_failure_close === true
     this.changesRunningPrefetch = clientProperties.product === 'py-amqp'
-    this.#login = await this.logIn(proofOf(mechanism, response, this.#certificateUser), 'connection.start-ok')
+    this.#login = await this.logIn(
+      parseSaslResponse(mechanism, response, this.#certificateUser),
+      'connection.start-ok',
+    )
     if (!this.#login)
       throw new AmqpError(
         'ACCESS_REFUSED',

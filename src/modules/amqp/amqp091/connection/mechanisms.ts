@@ -9,7 +9,7 @@ export function offeredMechanisms(certified: string): string {
 }
 
 /** Reads the response of a SASL mechanism. @throws AmqpError */
-export function proofOf(mechanism: string, response: Buffer, certified: string): LoginProof {
+export function parseSaslResponse(mechanism: string, response: Buffer, certified: string): LoginProof {
   if (mechanism === 'ANONYMOUS') return ANONYMOUS
   if (mechanism === 'EXTERNAL' && certified !== '') return { user: certified, isCertified: true }
   if (mechanism === 'PLAIN') {

@@ -17,7 +17,7 @@ import { ChannelInput, type InputOwner } from './channel-input.ts'
 import { GetWindow } from './get-window.ts'
 import type { AmqpPeer, Handshake } from './handshake.ts'
 
-/** Reading pauses above this size of waiting commands. With a full disk, it goes on longer so that acks arrive. */
+/** Reading pauses if the waiting commands exceed this size. A higher limit applies while the disk is full. */
 const BACKLOG_BYTES_MAX = 256 * 1024
 const BLOCKED_BACKLOG_BYTES_MAX = 8 * 1024 * 1024
 
@@ -126,7 +126,7 @@ export class OpenSession implements InputOwner, VhostConnection {
     this.#user = user
   }
 
-  /** Handles `update-secret`. A wrong secret keeps the login, because RabbitMQ ignores it for password users. */
+  /** Handles `connection.update-secret`. As in RabbitMQ, a wrong password leaves the current login valid. */
   async updateSecret(password: string): Promise<void> {
     const login = await this.terms.logIn(
       { user: this.permit.login.name, password },

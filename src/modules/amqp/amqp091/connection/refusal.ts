@@ -37,7 +37,7 @@ export const REPLY_BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
   badHandle: 'PRECONDITION_FAILED',
   tooLate: 'PRECONDITION_FAILED',
   busy: 'RESOURCE_ERROR',
-  // This code closes only the channel, as when the limit of queues is reached.
+  // PRECONDITION_FAILED closes only the channel, so the connection survives a lack of memory.
   outOfMemory: 'PRECONDITION_FAILED',
   notWritable: 'RESOURCE_ERROR',
   notMaster: 'CONNECTION_FORCED',

@@ -12,7 +12,7 @@ import { WireReader } from '../codec/wire-reader.ts'
 import { SHORTSTR_BYTES_MAX } from '../codec/wire-writer.ts'
 import { changedHead, FORMAT_ID, HeadScan, keysOf } from './head-scan.ts'
 
-/** Stored flag: the broker wrote the `x-death` header. Like RabbitMQ 4, it never extends a client's `x-death`. */
+/** Flag in a stored message: the broker wrote its `x-death` header. A client's own `x-death` is never extended. */
 const HAS_BROKER_DEATH_HEADER = 2
 
 /** The limit for encoded properties, which must fit into one header frame. */
@@ -57,7 +57,7 @@ export class AmqpFormat implements MessageFormat {
       byteAt(message.head, message.headAt + 1) & HAS_BROKER_DEATH_HEADER ? headers['x-death'] : undefined
     const deaths = isList(listed) ? listed.filter(isTable) : []
     const same = deaths.find((each) => each.queue === queue && each.reason === reason)
-    // As in RabbitMQ, the CC header stays after a dead-letter routing key has replaced its keys. Ignore it then.
+    // Ignore a stale CC header: as in RabbitMQ, it stays after a dead-letter routing key has replaced its keys.
     const copies = moreKeys.length > 0 && isList(headers.CC) ? keysOf('CC', headers.CC) : []
     const death: Table = same
       ? { ...same, count: Number(same.count) + 1 }

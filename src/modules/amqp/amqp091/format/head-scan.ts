@@ -83,7 +83,7 @@ export class HeadScan {
       message.moreKeys = [...keysOf('CC', copies), ...keysOf('BCC', blindCopies)]
   }
 
-  /** Whether the bytes from `at` to the reader's position equal this text. */
+  /** Whether the bytes that the reader has just skipped, starting at offset `at`, equal this text. */
   #skippedEquals(at: number, text: string): boolean {
     return this.#reader.at - at === text.length && equalsAscii(this.#reader.buffer, at, text)
   }

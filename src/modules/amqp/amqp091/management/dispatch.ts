@@ -8,7 +8,7 @@ import { amqpModel } from '../../model/amqp-model.ts'
 import { findRoute, type Match } from './router.ts'
 import { type ApiParts, ApiRequest } from './routes/api-request.ts'
 import { forward } from './routes/other-groups.ts'
-import { ApiError, failure } from './routes/responses.ts'
+import { ApiError, errorResponse } from './routes/responses.ts'
 
 const BODY_BYTES_MAX = 1024 * 1024
 
@@ -22,7 +22,7 @@ export async function dispatch(
   connection: HttpConnection,
 ): Promise<HttpResponse> {
   const failed = (error: unknown): HttpResponse => {
-    const response = failure(error)
+    const response = errorResponse(error)
     if (response.status === 500 && !connection.isClosed)
       parts.access.refusals.error(
         { err: error, peer: connection.address },
@@ -72,7 +72,7 @@ async function run(call: ApiRequest, { isChange, route }: Match): Promise<HttpRe
   if (!queues.isLoaded) throw new MqError('busy', 'the broker is loading its queues; try again')
   if (isChange && !queues.isServing)
     throw new MqError('notMaster', 'this broker is a slave; send changes to its master')
-  // Check again, because the user may have changed during the waits.
+  // Check the role again, because the user's tags may have changed while the request waited.
   call.requireRole(route.role)
   const group = !route.isShared && call.names.has('vhost') && vhostDirectory.otherGroupOf(call.name('vhost'))
   if (group && call.vhostName) return forward(call, group)

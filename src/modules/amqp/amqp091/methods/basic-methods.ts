@@ -62,7 +62,7 @@ export const basicMethods: Handlers = {
 function logIgnoredOptions({ session }: Channel, method: Fields<'basic.consume'>): void {
   const unknown = Object.keys(method.arguments).filter((name) => !CONSUMER_ARGUMENTS.includes(name))
   for (const name of method.noLocal ? ['no-local', ...unknown] : unknown)
-    session.parts.ignored.note(`the argument ${name} of basic.consume`, { peer: session.peer.address })
+    session.parts.ignored.logOnce(`the argument ${name} of basic.consume`, { peer: session.peer.address })
 }
 
 function readableQueue({ session }: Channel, name: string): Queue {

@@ -49,7 +49,7 @@ function declare(channel: Channel, name: string, method: Fields<'queue.declare'>
   })
 }
 
-/** Handles `queue.declare` for direct reply-to. Spring AMQP detects the feature so, and responders probe requesters. */
+/** Handles `queue.declare` for a direct reply-to address, which clients use to test that the address exists. */
 function inspectReplies(channel: Channel, queue: string, nowait: boolean): HandlerResult {
   const { host, parts } = channel.session
   if (queue !== REPLY_QUEUE && !parts.amqp.vhosts.replies.find(host.name, queue))

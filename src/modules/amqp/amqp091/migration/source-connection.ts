@@ -18,7 +18,7 @@ import { entryStart } from './message-batch.ts'
 const REPLY_MS_MAX = 60_000
 
 /** Reading pauses while more bytes than this wait to be stored at the target. */
-const HELD_BYTES_MAX = 16 * 1024 * 1024
+const UNACKED_BYTES_MAX = 16 * 1024 * 1024
 
 export interface SourceLogin {
   readonly user: string
@@ -42,12 +42,12 @@ export class SourceConnection {
   readonly #connection: Connection
   readonly #clock: Clock
   readonly #frames = new FrameReader(NEW_BUFFERS)
-  #heldBytes = 0
+  #unackedBytes = 0
   #consumerTag = ''
-  #partial:
+  #partialMessage:
     | { readonly method: Method<'basic.deliver'>; readonly parts: Buffer[]; missingBytes: number }
     | undefined
-  #awaited: MethodName | undefined
+  #awaitedMethod: MethodName | undefined
   #reply: Method | undefined
   #failure: string | undefined
 
@@ -97,7 +97,7 @@ export class SourceConnection {
     await this.call('basic.cancel', { consumerTag: this.#consumerTag }, 'basic.cancel-ok')
   }
 
-  /** Call before `publish`. Sends an unroutable test message, which fails without permission or during an alarm. */
+  /** Checks that RabbitMQ accepts publishes, with an unroutable test message. Call it before `publish`. */
   async checkPublishing(): Promise<void> {
     await this.call('confirm.select', {}, 'confirm.select-ok')
     await this.publish('', entryStart({ exchange: '', routingKey: '' }, Buffer.alloc(0), 0))
@@ -110,13 +110,13 @@ export class SourceConnection {
     await this.#expect('basic.ack')
   }
 
-  /** Acknowledges the first messages of `held`. */
+  /** Acknowledges the oldest `count` unacknowledged messages. */
   acknowledge(count: number): void {
     const done = this.held.splice(0, count)
     const last = done.at(-1)
     if (last) this.#send('basic.ack', { deliveryTag: last.tag, multiple: true })
-    for (const { entry } of done) this.#heldBytes -= entry.length
-    if (this.#heldBytes <= HELD_BYTES_MAX) this.#connection.resume()
+    for (const { entry } of done) this.#unackedBytes -= entry.length
+    if (this.#unackedBytes <= UNACKED_BYTES_MAX) this.#connection.resume()
   }
 
   /** Waits for a condition. @throws MqError if the connection has failed; RabbitMQ then requeues the messages */
@@ -127,18 +127,18 @@ export class SourceConnection {
 
   /** Closes the connection. RabbitMQ first applies all acknowledgements, and requeues the other messages. */
   async close(): Promise<void> {
-    this.#awaited = 'connection.close-ok'
+    this.#awaitedMethod = 'connection.close-ok'
     if (this.#failure === undefined) this.#send('connection.close', { replyCode: 200 })
     this.#connection.resume()
-    await waitUntil(this.#clock, () => this.#failure !== undefined || !this.#awaited, REPLY_MS_MAX)
+    await waitUntil(this.#clock, () => this.#failure !== undefined || !this.#awaitedMethod, REPLY_MS_MAX)
     this.#connection.destroy()
   }
 
   async #expect<Reply extends MethodName>(name: Reply): Promise<Method<Reply>> {
-    this.#awaited = name
+    this.#awaitedMethod = name
     this.#connection.resume()
-    await this.until(() => !this.#awaited, REPLY_MS_MAX)
-    if (this.#awaited)
+    await this.until(() => !this.#awaitedMethod, REPLY_MS_MAX)
+    if (this.#awaitedMethod)
       throw new MqError('timeout', `the source has not sent ${name} within ${REPLY_MS_MAX} ms`)
     return this.#reply as Method<Reply>
   }
@@ -157,22 +157,22 @@ export class SourceConnection {
       this.#failure ??= `this is not AMQP 0-9-1: ${messageOf(error)}`
       this.#connection.destroy()
     }
-    if (this.#heldBytes > HELD_BYTES_MAX && !this.#awaited) this.#connection.pause()
+    if (this.#unackedBytes > UNACKED_BYTES_MAX && !this.#awaitedMethod) this.#connection.pause()
   }
 
   #onMethod(method: Method): void {
-    if (method.name === 'basic.deliver' && this.#awaited !== 'connection.close-ok')
-      this.#partial = { method, parts: [], missingBytes: 0 }
+    if (method.name === 'basic.deliver' && this.#awaitedMethod !== 'connection.close-ok')
+      this.#partialMessage = { method, parts: [], missingBytes: 0 }
     else if (method.name === 'channel.close' || method.name === 'connection.close')
       this.#failure ??= method.replyText
     else if (method.name === 'basic.cancel') this.#failure ??= 'the queue was deleted, or its node has failed'
     else if (method.name === 'basic.nack' || method.name === 'basic.return')
       this.#failure ??= 'a message could not be set aside. Do not repeat the command before you know why'
-    else if (method.name === this.#awaited) [this.#reply, this.#awaited] = [method, undefined]
+    else if (method.name === this.#awaitedMethod) [this.#reply, this.#awaitedMethod] = [method, undefined]
   }
 
   #onContentFrame({ payload, type }: FrameReader): void {
-    const partial = this.#partial
+    const partial = this.#partialMessage
     if (!partial || (type !== HEADER_FRAME && type !== BODY_FRAME)) return
     partial.missingBytes += type === HEADER_FRAME ? readBodySize(payload) : payload.at - payload.end
     const bytes = payload.buffer.subarray(payload.at, payload.end)
@@ -182,7 +182,7 @@ export class SourceConnection {
     if (partial.missingBytes > 0) return
     const entry = Buffer.concat(partial.parts)
     this.held.push({ tag: partial.method.deliveryTag, entry })
-    this.#heldBytes += entry.length
-    this.#partial = undefined
+    this.#unackedBytes += entry.length
+    this.#partialMessage = undefined
   }
 }

@@ -2,11 +2,11 @@ import { MqError } from '../../../../base/errors.ts'
 import { byteAt, int32At, int64At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
 import { equalsAscii } from '../../../../protocol/bytes/repeated-text.ts'
 import { descriptorOf } from './descriptors.ts'
-import { isText, narrow, T, WIDE } from './type-codes.ts'
+import { isText, narrow, T, WIDE_SIZE_BIT } from './type-codes.ts'
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
 
-/** Limits array items that take no bytes (null, booleans, zero, empty lists). Ten bytes could declare billions. */
+/** The most array items that take no bytes, such as nulls. Otherwise ten bytes of input could declare billions. */
 const BYTELESS_ITEMS_MAX = 4096
 
 /** The byte width of a value or of its size prefix, by type code. -1 for an unknown code. */
@@ -23,7 +23,7 @@ export class Reader {
   at: number
   /** The declared item count of the list, map or array that this reader is in. */
   count = 0
-  /** How many more items than bytes the arrays read so far have, including nested ones. */
+  /** Counts the array items read so far that take no bytes, such as nulls, including those in nested arrays. */
   bytelessCount = 0
   /** The outermost reader, which keeps `bytelessCount`. Undefined in the outermost reader itself. */
   readonly #outer: Reader | undefined
@@ -135,7 +135,7 @@ export class Reader {
     return this.skipContent(code)
   }
 
-  /** Whether the bytes from `at` to the reader's position equal this ASCII text. */
+  /** Whether the bytes that were just skipped, starting at offset `at`, equal this ASCII text. */
   skippedEquals(at: number, text: string): boolean {
     return this.at - at === text.length && equalsAscii(this.buffer, at, text)
   }
@@ -185,7 +185,9 @@ export class Reader {
   }
 
   #readSize(code: number): number {
-    return code & WIDE ? int32At(this.buffer, this.#advance(4)) >>> 0 : byteAt(this.buffer, this.#advance(1))
+    return code & WIDE_SIZE_BIT
+      ? int32At(this.buffer, this.#advance(4)) >>> 0
+      : byteAt(this.buffer, this.#advance(1))
   }
 
   #advance(bytes: number): number {

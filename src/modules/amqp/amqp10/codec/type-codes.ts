@@ -43,11 +43,11 @@ export const T = {
 } as const
 
 /** Set in a type code whose size prefix has four bytes instead of one. */
-export const WIDE = 0x10
+export const WIDE_SIZE_BIT = 0x10
 
 /** Maps a type code with a 4-byte size to its 1-byte variant, such as `list32` to `list8`. */
 export function narrow(code: number): number {
-  return code >= T.binary8 ? code & ~WIDE : code
+  return code >= T.binary8 ? code & ~WIDE_SIZE_BIT : code
 }
 
 export function isText(code: number): boolean {

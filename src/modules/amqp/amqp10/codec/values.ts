@@ -55,7 +55,7 @@ export function writeValue(writer: Writer, value: JmsValue): Writer {
   if (typeof value === 'boolean') return writer.flag(value)
   if (typeof value === 'bigint') return writer.int64(T.long, value)
   if (typeof value === 'number') {
-    const at = writer.put(T.double, 8)
+    const at = writer.writeTypeCode(T.double, 8)
     writer.buffer.writeDoubleBE(value, at)
     return writer
   }
@@ -76,7 +76,7 @@ function writeSized(writer: Writer, { type, value }: JavaNumber): Writer {
   if (type === 'byte') return writer.int8(T.byte, value)
   if (type === 'short') return writer.int16(T.short, value)
   if (type !== 'float') return writer.int32(T[type], value)
-  const at = writer.put(T.float, 4)
+  const at = writer.writeTypeCode(T.float, 4)
   writer.buffer.writeFloatBE(value, at)
   return writer
 }

@@ -1,5 +1,5 @@
 import { putInt16, putInt32, putInt64 } from '../../../../protocol/bytes/big-endian.ts'
-import { T, WIDE } from './type-codes.ts'
+import { T, WIDE_SIZE_BIT } from './type-codes.ts'
 
 /** Encodes AMQP 1.0 values into a growing buffer, and counts list and map items. Undefined becomes null. */
 export class Writer {
@@ -20,7 +20,7 @@ export class Writer {
   }
 
   /** Writes a type code and reserves `bytes` after it, which can replace `buffer`. @returns their offset */
-  put(code: number, bytes: number): number {
+  writeTypeCode(code: number, bytes: number): number {
     const at = this.#reserve(1 + bytes)
     this.buffer[at] = code
     this.#count++
@@ -28,36 +28,36 @@ export class Writer {
   }
 
   null(count = 1): this {
-    for (let left = count; left > 0; left--) this.put(T.null, 0)
+    for (let left = count; left > 0; left--) this.writeTypeCode(T.null, 0)
     return this
   }
 
   flag(value: boolean): this {
-    this.put(value ? T.true : T.false, 0)
+    this.writeTypeCode(value ? T.true : T.false, 0)
     return this
   }
 
   int8(code: number, value: number): this {
-    const at = this.put(code, 1)
+    const at = this.writeTypeCode(code, 1)
     this.buffer[at] = value
     return this
   }
 
   int16(code: number, value: number): this {
-    const at = this.put(code, 2)
+    const at = this.writeTypeCode(code, 2)
     putInt16(this.buffer, at, value)
     return this
   }
 
   int32(code: number, value: number): this {
-    const at = this.put(code, 4)
+    const at = this.writeTypeCode(code, 4)
     putInt32(this.buffer, at, value)
     return this
   }
 
   int64(code: number, value: number | bigint | undefined): this {
     if (value === undefined) return this.null()
-    const at = this.put(code, 8)
+    const at = this.writeTypeCode(code, 8)
     if (typeof value === 'number') putInt64(this.buffer, at, value)
     else this.buffer.writeBigUInt64BE(BigInt.asUintN(64, value), at)
     return this
@@ -78,7 +78,7 @@ export class Writer {
 
   /** Writes the type and size of a binary, string or symbol. The caller must write its bytes next. */
   sized(code: number, bytes: number): this {
-    return bytes < 256 ? this.int8(code, bytes) : this.int32(code | WIDE, bytes)
+    return bytes < 256 ? this.int8(code, bytes) : this.int32(code | WIDE_SIZE_BIT, bytes)
   }
 
   binary(value: Buffer): this {
@@ -100,7 +100,7 @@ export class Writer {
   /** Writes an array of symbols. @param values must be short ASCII texts */
   symbols(values: readonly string[], code: number = T.symbol8): this {
     if (values.length === 0) return this.null()
-    this.#begin(T.array32).put(code, 0)
+    this.#begin(T.array32).writeTypeCode(code, 0)
     for (const value of values) this.raw(Buffer.from(String.fromCharCode(value.length) + value))
     this.#count = values.length
     return this.end()
@@ -122,7 +122,7 @@ export class Writer {
 
   /** Writes the descriptor for the next value. */
   descriptor(descriptor: number): this {
-    this.put(T.described, 0)
+    this.writeTypeCode(T.described, 0)
     this.#count -= 2
     return descriptor < 256 ? this.int8(T.smallUlong, descriptor) : this.int64(T.ulong, descriptor)
   }
@@ -152,7 +152,7 @@ export class Writer {
 
   #begin(code: number, descriptor?: number): this {
     if (descriptor !== undefined) this.descriptor(descriptor)
-    this.#openContainers.push(this.put(code, 8), this.#count)
+    this.#openContainers.push(this.writeTypeCode(code, 8), this.#count)
     this.#count = 0
     return this
   }

@@ -37,7 +37,7 @@ export class Amqp10Connection extends JmsConnection<ReplyToken> {
     super(link, parts)
     this.#settings = settings
     this.splitter.bytesMax = FIRST_FRAME_BYTES_MAX
-    // A client forwarded by another broker group already has all replies before `open`.
+    // Mute the handshake for a forwarded client, because the first broker group has already replied to it.
     this.#wire.isMuted = this.isFromGroup
     this.#state = new Handshake({
       wire: this.#wire,
@@ -74,7 +74,7 @@ export class Amqp10Connection extends JmsConnection<ReplyToken> {
     return super.isHeldBack || this.isStalled
   }
 
-  /** Also true if the client stops in the middle of sending or receiving a large message, which holds memory. */
+  /** Whether the broker waits for the client, also in the middle of a large message, which holds memory. */
   protected override waitsForPeer(): boolean {
     if (super.waitsForPeer()) return true
     return (
@@ -87,7 +87,7 @@ export class Amqp10Connection extends JmsConnection<ReplyToken> {
     super.closed()
     this.#wire.isMuted = true
     this.#heartbeatTimer?.cancel()
-    // Release later, because a link may still be using its buffer during this call.
+    // Release the sessions later in the turn, because a link may still be using its buffer.
     this.parts.turn.addWork(() => this.#releaseSessions())
   }
 
@@ -152,11 +152,12 @@ export class Amqp10Connection extends JmsConnection<ReplyToken> {
     if (greeting.host !== undefined && greeting.host !== client.host.name)
       throw new Refusal('destination', `vhost ${greeting.host} not found`)
     const fields = { peer: this.address }
-    const note = (request: string): void => this.parts.ignored.note(`the AMQP 1.0 ${request}`, fields)
-    supportedCapabilities(desired, CAPABILITIES, note)
+    const logIgnored = (request: string): void =>
+      this.parts.ignored.logOnce(`the AMQP 1.0 ${request}`, fields)
+    supportedCapabilities(desired, CAPABILITIES, logIgnored)
     this.#state = {
       client,
-      note,
+      logIgnored,
       wire: this.#wire,
       memory: this.#memory,
       transactions: new Map(),

@@ -52,7 +52,7 @@ export class Session {
     if (performative === D.transfer) this.#transfer(fields, payload)
     else if (performative === D.disposition) this.#disposition(fields)
     else if (performative === D.flow) this.#flow(fields)
-    else if (performative === D.attach) this.#attach(readAttach(fields, this.#channel.container.note))
+    else if (performative === D.attach) this.#attach(readAttach(fields, this.#channel.container.logIgnored))
     else if (performative === D.detach) this.#remove(this.#linkOf(fields.integer())).detach(fields.flag())
     else
       throw new ConditionError(
@@ -135,12 +135,12 @@ export class Session {
     if (link) link.flow(fields.integer(), fields.integer(), fields.skip().flag())
     else fields.skip(4)
     if (wasShut) this.#resumeLinks()
-    if (fields.flag()) this.#echo(link)
+    if (fields.flag()) this.#echoFlow(link)
     for (const key of fields.hasMore ? readEntries(fields.map()).keys() : [])
-      this.#channel.container.note(`flow property ${key}`)
+      this.#channel.container.logIgnored(`flow property ${key}`)
   }
 
-  #echo(link: Link | undefined): void {
+  #echoFlow(link: Link | undefined): void {
     if (link) this.#channel.container.client.confirm(() => link.sendFlow())
     else this.#reply((channel) => channel.flow())
   }
@@ -160,7 +160,7 @@ export class Session {
     const isSettled = fields.flag()
     const stateAt = fields.at
     const { isAnnotated, transactionId, verdict } = readState(fields)
-    if (isAnnotated) this.#channel.container.note('annotations of the outcome modified')
+    if (isAnnotated) this.#channel.container.logIgnored('annotations of the outcome modified')
     if (!verdict && !isSettled) return
     const transaction =
       transactionId === undefined ? undefined : this.#channel.container.transactions.get(transactionId)
@@ -172,12 +172,13 @@ export class Session {
     const span = (last - first) >>> 0
     const before = transaction?.settlements.length ?? 0
     this.#settleRange(first, span, verdict, transaction)
-    if (transaction && transaction.settlements.length - before <= span && this.#channel.mayBeForgotten(first))
+    if (transaction && transaction.settlements.length - before <= span && this.#channel.mayBeDropped(first))
       transaction.failure ??= new Refusal('invalid', 'it acknowledges messages of a closed link')
-    if (!isSettled) this.#confirm(first, last, Buffer.from(fields.buffer.subarray(stateAt, fields.at)))
+    if (!isSettled)
+      this.#sendDisposition(first, last, Buffer.from(fields.buffer.subarray(stateAt, fields.at)))
   }
 
-  #confirm(first: number, last: number, state: Buffer): void {
+  #sendDisposition(first: number, last: number, state: Buffer): void {
     this.#reply((channel) =>
       channel.frame(D.disposition).flag(false).uint(first).uint(last).flag(true).encoded(state),
     )

@@ -41,7 +41,7 @@ export interface Terminus {
   readonly isDynamic: boolean
   /** The requested capabilities that the broker supports. */
   readonly capabilities: readonly string[]
-  // Only a source has the following fields.
+  // Only a source terminus has the following fields; a target does not.
   readonly distribution?: string | undefined
   readonly filters?: Filters
   readonly defaultVerdict?: Verdict | undefined
@@ -78,7 +78,7 @@ export interface Attach {
   readonly bytes: number
 }
 
-export function readAttach(fields: Reader, note: IgnoredRequestLogger): Attach {
+export function readAttach(fields: Reader, logIgnored: IgnoredRequestLogger): Attach {
   const bytes = fields.end - fields.at
   const [name = '', handle, isReceiver] = [fields.text(), fields.integer(), fields.flag()]
   const [senderMode, receiverMode] = [fields.integer(SETTLE_MODE_MIXED), fields.integer(0)]
@@ -86,18 +86,18 @@ export function readAttach(fields: Reader, note: IgnoredRequestLogger): Attach {
   const own = new Reader(isReceiver ? source : target)
   const kind = own.descriptor()
   const terminus =
-    kind === (isReceiver ? D.source : D.target) ? readTerminus(own.list(), isReceiver, note) : undefined
-  if (fields.map().hasMore) note('attach with unsettled deliveries')
-  if (!isReceiver && receiverMode !== 0) note('rcv-settle-mode second at a sender')
+    kind === (isReceiver ? D.source : D.target) ? readTerminus(own.list(), isReceiver, logIgnored) : undefined
+  if (fields.map().hasMore) logIgnored('attach with unsettled deliveries')
+  if (!isReceiver && receiverMode !== 0) logIgnored('rcv-settle-mode second at a sender')
   const [deliveryCount, messageBytesMax] = [fields.skip().integer(0), fields.integer(0)]
   const desired = supportedCapabilities(
     readSymbols(fields.skip()),
     [...LINK_CAPABILITIES, ...CAPABILITIES],
-    note,
+    logIgnored,
   )
   const properties = readEntries(fields.map())
   for (const key of properties.keys())
-    if (key !== PRIORITY_PROPERTY && key !== 'paired') note(`link property ${key}`)
+    if (key !== PRIORITY_PROPERTY && key !== 'paired') logIgnored(`link property ${key}`)
   const priority = properties.get(PRIORITY_PROPERTY)
   return {
     ...{
@@ -123,9 +123,9 @@ export function readAttach(fields: Reader, note: IgnoredRequestLogger): Attach {
 export function supportedCapabilities(
   given: readonly string[],
   supported: readonly string[],
-  note: IgnoredRequestLogger,
+  logIgnored: IgnoredRequestLogger,
 ): string[] {
-  for (const each of given) if (!supported.includes(each)) note(`capability ${each}`)
+  for (const each of given) if (!supported.includes(each)) logIgnored(`capability ${each}`)
   return supported.filter((each) => given.includes(each))
 }
 
@@ -145,26 +145,26 @@ export function writeTerminus(writer: Writer, terminus: Terminus | undefined, is
   return writer.symbols(terminus.capabilities).end()
 }
 
-function readTerminus(fields: Reader, isSource: boolean, note: IgnoredRequestLogger): Terminus {
+function readTerminus(fields: Reader, isSource: boolean, logIgnored: IgnoredRequestLogger): Terminus {
   const [address, durability, expiryPolicy] = [fields.text(), fields.integer(0), fields.text()]
-  if (fields.integer(0) > 0) note('timeout of a terminus')
+  if (fields.integer(0) > 0) logIgnored('timeout of a terminus')
   const isDynamic = fields.flag()
   for (const entries = fields.map(); entries.hasMore; ) {
     const [key, value] = [entries.text(), new Reader(entries.encoded())]
     if (key !== LIFETIME_POLICY_KEY || descriptorIn(value) !== D.deleteOnClose)
-      note(`dynamic node property ${key}`)
+      logIgnored(`dynamic node property ${key}`)
   }
   const source = isSource ? fields : NO_ITEMS
-  const [distribution, filters] = [source.text(), readFilters(source.map(), note)]
+  const [distribution, filters] = [source.text(), readFilters(source.map(), logIgnored)]
   const outcomes = [Buffer.from(source.encoded()), Buffer.from(source.encoded())]
   return {
     ...{ address, durability, expiryPolicy, isDynamic, distribution, filters, outcomes },
     defaultVerdict: readState(new Reader(outcomes[0])).verdict,
-    capabilities: supportedCapabilities(readSymbols(fields), CAPABILITIES, note),
+    capabilities: supportedCapabilities(readSymbols(fields), CAPABILITIES, logIgnored),
   }
 }
 
-function readFilters(entries: Reader, note: IgnoredRequestLogger): Filters {
+function readFilters(entries: Reader, logIgnored: IgnoredRequestLogger): Filters {
   const filters: Filters = {}
   while (entries.hasMore) {
     const [key = '', value] = [entries.text(), new Reader(entries.encoded())]
@@ -172,7 +172,7 @@ function readFilters(entries: Reader, note: IgnoredRequestLogger): Filters {
     if (kind === D.selectorFilter) filters.selector = { key, text: value.text() ?? '' }
     else if (kind === D.noLocalFilter) filters.noLocalKey = key
     else if (REFUSED_FILTERS.includes(kind)) filters.refusedKey = key
-    else note(`filter ${key}`)
+    else logIgnored(`filter ${key}`)
   }
   return filters
 }

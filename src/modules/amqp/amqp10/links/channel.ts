@@ -24,24 +24,24 @@ export interface ConnectionState {
   readonly memory: ContentMemory
   readonly transactions: Map<number, Transaction>
   lastTransactionId: number
-  readonly note: IgnoredRequestLogger
+  readonly logIgnored: IgnoredRequestLogger
   /** Handles no further frame until the work has finished. */
   hold(work: Promise<unknown>): void
 }
 
-interface Outlet {
+interface OutgoingLink {
   readonly handle: number
   readonly isPresettled: boolean
 }
 
-interface SettlingLink extends Outlet {
+interface SettlingLink extends OutgoingLink {
   /** Returns the outcome to apply. @param stated undefined if the client settled without an outcome */
   verdictOf(stated: Verdict | undefined): Verdict
 }
 
 /** An outgoing message that needs several frames, or waits for the session window. */
 interface PendingTransfer {
-  readonly outlet: Outlet
+  readonly outlet: OutgoingLink
   readonly id: number
   readonly bytes: Buffer
   at: number
@@ -62,8 +62,8 @@ export class Channel {
   #window: number
   #pendingTransfers: PendingTransfer[] = []
   /** The id of the newest delivery that was dropped unsettled because its link ended. */
-  #forgottenId: number | undefined
-  #forgettingCount = 0
+  #lastDroppedId: number | undefined
+  #runningCleanups = 0
 
   constructor(container: ConnectionState, number: number, begin: Reader) {
     this.container = container
@@ -103,12 +103,12 @@ export class Channel {
   }
 
   /** Begins a transfer frame. The caller adds the start of the message, and calls `transfer`. */
-  beginTransfer(outlet: Outlet): FrameWriter {
+  beginTransfer(outlet: OutgoingLink): FrameWriter {
     return this.#transferFrame(outlet, this.nextDeliveryId).end()
   }
 
-  /** Sends or queues a message. @param payloadAt where it begins in the writer. The reader has the rest */
-  transfer(outlet: Outlet, writer: FrameWriter, payloadAt: number, { at, buffer, end }: Reader): void {
+  /** Sends or queues a message: its start is in `writer` from `payloadAt` on, and its rest is in the reader. */
+  transfer(outlet: OutgoingLink, writer: FrameWriter, payloadAt: number, { at, buffer, end }: Reader): void {
     const { client, wire } = this.container
     const id = this.nextDeliveryId
     this.nextDeliveryId = (id + 1) | 0
@@ -124,30 +124,30 @@ export class Channel {
   }
 
   /** Drops a link's unsent messages and unsettled deliveries. */
-  forget(outlet: Outlet): void {
+  forget(outlet: OutgoingLink): void {
     for (const parcel of this.#pendingTransfers)
       if (parcel.outlet === outlet) this.container.client.peer.countMemory(-parcel.bytes.length)
     this.#pendingTransfers = this.#pendingTransfers.filter((parcel) => parcel.outlet !== outlet)
-    void this.container.client.parts.broker.queues.runInSlices(this.#forgetting(outlet))
+    void this.container.client.parts.broker.queues.runInSlices(this.#droppingUnsettled(outlet))
   }
 
-  *#forgetting(outlet: Outlet): Steps {
-    this.#forgettingCount++
+  *#droppingUnsettled(outlet: OutgoingLink): Steps {
+    this.#runningCleanups++
     yield* forEachInSteps([...this.unsettled.keys()], (id) => {
       if (this.unsettled.get(id)?.link !== outlet) return
       this.unsettled.delete(id)
-      if (!this.#isForgotten(id)) this.#forgottenId = id
+      if (!this.#isUpToLastDropped(id)) this.#lastDroppedId = id
     })
-    this.#forgettingCount--
+    this.#runningCleanups--
   }
 
-  /** Whether a delivery may have been dropped with its link. If not, an unknown id is a legal repeated settlement. */
-  mayBeForgotten(id: number): boolean {
-    return this.#forgettingCount > 0 || this.#isForgotten(id)
+  /** Whether an unknown delivery id may belong to an ended link, rather than to a delivery that is settled twice. */
+  mayBeDropped(id: number): boolean {
+    return this.#runningCleanups > 0 || this.#isUpToLastDropped(id)
   }
 
-  #isForgotten(id: number): boolean {
-    return this.#forgottenId !== undefined && ((this.#forgottenId - id) | 0) >= 0
+  #isUpToLastDropped(id: number): boolean {
+    return this.#lastDroppedId !== undefined && ((this.#lastDroppedId - id) | 0) >= 0
   }
 
   #sendPendingTransfers(): void {
@@ -168,7 +168,7 @@ export class Channel {
     }
   }
 
-  #transferFrame({ handle, isPresettled }: Outlet, id: number): FrameWriter {
+  #transferFrame({ handle, isPresettled }: OutgoingLink, id: number): FrameWriter {
     return this.frame(D.transfer).uint(handle).uint(id).tag(id).uint(0).flag(isPresettled)
   }
 

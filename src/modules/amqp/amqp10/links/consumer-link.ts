@@ -79,7 +79,7 @@ export class ConsumerLink extends Link implements ConsumerSink {
     else if (this.#isDraining) this.#consumer?.whenDrained(this.#endDrain)
   }
 
-  /** A link without a source usually only deletes a subscription, so its consumer waits for the first credit. */
+  /** Opens the consumer. A link without a source usually only unsubscribes, so then it waits for the first credit. */
   protected prepare(): Promise<void> | undefined {
     this.#options = this.#optionsOf(this.terminus ?? this.#recoverSource())
     return this.attach.terminus && this.#consume()
@@ -93,7 +93,7 @@ export class ConsumerLink extends Link implements ConsumerSink {
   protected release(isClosed: boolean): void {
     const { client } = this
     const subscription = this.#options?.subscription
-    // Qpid JMS settles all that its application saw. Its default outcome would count prefetched messages as failed.
+    // Ignore Qpid JMS's default outcome, which would count messages that were only prefetched as failed.
     const isFailed = this.terminus?.defaultVerdict === 'returned' && client.greeting.product !== 'QpidJMS'
     this.#consumer?.close({ last: isFailed ? Number.POSITIVE_INFINITY : 0, isOfConsumer: true })
     this.channel.forget(this)
@@ -122,7 +122,7 @@ export class ConsumerLink extends Link implements ConsumerSink {
     this.drain()
   }
 
-  /** Checks the link's `max-message-size`. A pre-settled message is already consumed, so it is always sent. */
+  /** Whether a message fits the link's `max-message-size`. A pre-settled one always passes: it is already consumed. */
   #checkMessageSize(bytes: number): boolean {
     const { messageBytesMax } = this.attach
     if (messageBytesMax <= 0 || bytes <= messageBytesMax || this.isPresettled) return true
@@ -161,7 +161,7 @@ export class ConsumerLink extends Link implements ConsumerSink {
     this.#isRabbitAddress = destination.isRabbitAddress === true
     if (this.#isRabbitAddress && !isTopic) this.client.host.queues.get(key, this.client)
     return {
-      // The kind `exchange` selects RabbitMQ's rules, also for a queue.
+      // Pass a RabbitMQ address as kind `exchange`, even for a queue, so that RabbitMQ's rules apply.
       destinations: [
         this.#isRabbitAddress && !isTemporary(destination)
           ? { kind: 'exchange', exchange, name: key }
@@ -181,14 +181,15 @@ export class ConsumerLink extends Link implements ConsumerSink {
 
   /** Refuses or logs the source options that the broker does not support. */
   #check({ distribution, durability, expiryPolicy, filters }: Terminus, isTopic: boolean): void {
-    const { note } = this.channel.container
+    const { logIgnored } = this.channel.container
     if (filters?.refusedKey !== undefined)
       throw new Refusal('unsupported', `the filter ${filters.refusedKey} is not supported; use a selector`)
     if (distribution !== undefined && distribution !== 'copy' && distribution !== 'move')
       throw new Refusal('unsupported', `the distribution-mode must be copy or move, got ${distribution}`)
-    if (!isTopic && filters?.noLocalKey !== undefined) note('no-local at a queue')
-    if (isTopic && distribution === 'move') note('distribution-mode move at a topic')
-    if (isTopic && durability === 0 && expiryPolicy === 'never') note('expiry-policy never without durable')
+    if (!isTopic && filters?.noLocalKey !== undefined) logIgnored('no-local at a queue')
+    if (isTopic && distribution === 'move') logIgnored('distribution-mode move at a topic')
+    if (isTopic && durability === 0 && expiryPolicy === 'never')
+      logIgnored('expiry-policy never without durable')
   }
 
   #subscriptionName(isDurable: boolean): Omit<SubscriptionName, 'isShared'> {

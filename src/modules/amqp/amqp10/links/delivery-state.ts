@@ -4,7 +4,7 @@ import { D } from '../codec/descriptors.ts'
 import type { Reader } from '../codec/reader.ts'
 
 interface DeliveryState {
-  /** Undefined if the state has no outcome. */
+  /** The delivery's outcome. Undefined if the state is not terminal. */
   readonly verdict: Verdict | undefined
   readonly transactionId: number | undefined
   /** Whether the outcome is `modified` with annotations. */

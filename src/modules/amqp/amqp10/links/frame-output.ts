@@ -30,7 +30,7 @@ export class FrameOutput {
     this.sendEnded(payloadBytes)
   }
 
-  /** Like `send`, if the performative is already closed and the writer also has the start of the payload. */
+  /** Sends the current frame, whose performative is already ended. @param laterBytes payload bytes that follow */
   sendEnded(laterBytes: number): void {
     const { at, buffer } = this.#writer.seal(laterBytes)
     this.append(buffer, 0, at)

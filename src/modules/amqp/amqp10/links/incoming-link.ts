@@ -11,8 +11,8 @@ import { Link } from './link.ts'
 import { PartialMessage } from './partial-message.ts'
 import type { IncomingDelivery } from './receipts.ts'
 
-/** The link credit for senders, renewed when half is used. Backpressure comes from pausing reads instead. */
-const CREDIT = 1000
+/** The link credit granted to senders, renewed when half is used. It is not used for backpressure. */
+const SENDER_LINK_CREDIT = 1000
 
 /** A link on which the client sends. */
 export abstract class IncomingLink extends Link {
@@ -22,7 +22,7 @@ export abstract class IncomingLink extends Link {
     this.client.parts.broker.settings.maxMessageSize + HEAD_BYTES_MAX,
   )
   /** The delivery that is still being received, if its last frame is missing. */
-  #receipt: IncomingDelivery | undefined
+  #partialDelivery: IncomingDelivery | undefined
   #messageFormat = 0
 
   /** Handles a complete message. An error rejects it. */
@@ -38,16 +38,16 @@ export abstract class IncomingLink extends Link {
   transfer(fields: Reader, payload: Reader): void {
     const id = fields.integer()
     const messageFormat = fields.skip().integer(0)
-    const receipt = this.#receipt ?? this.#begin(id, messageFormat)
+    const receipt = this.#partialDelivery ?? this.#begin(id, messageFormat)
     if (fields.flag()) receipt.isSettled = true
     const hasMore = fields.flag()
     receipt.transactionId = readState(fields.skip()).transactionId ?? receipt.transactionId
     const isAborted = fields.skip().flag()
     if (id >= 0 && id !== receipt.id)
       throw new ConditionError('illegal-state', `the delivery ${receipt.id} is incomplete`)
-    this.#receipt = hasMore && !isAborted ? receipt : undefined
+    this.#partialDelivery = hasMore && !isAborted ? receipt : undefined
     if (this.phase !== 'ended' && (hasMore || this.#partial.bytes > 0)) this.#partial.add(payload)
-    if (this.#receipt) return
+    if (this.#partialDelivery) return
     if (!isAborted) this.#complete(receipt, payload)
     this.#partial.clear()
     this.deliveryCount = (this.deliveryCount + 1) | 0
@@ -61,7 +61,7 @@ export abstract class IncomingLink extends Link {
     refusal: Refusal | undefined,
   ): void {
     if (isSettled) {
-      if (refusal === UNROUTED) this.channel.container.note('presettled message without a route')
+      if (refusal === UNROUTED) this.channel.container.logIgnored('presettled message without a route')
       // A pre-settled message gets no disposition, so only closing the link can report the error.
       else if (refusal && transactionId === undefined) this.ended(refusal)
       return
@@ -75,14 +75,14 @@ export abstract class IncomingLink extends Link {
     this.wire.send()
   }
 
-  /** Ignores the sender's `flow` fields. The broker never drains, so the delivery counts already agree. */
+  /** Ignores a sender's `flow` frame: it changes nothing, because the broker never asks a sender to drain. */
   flow(): void {
     this.resume()
   }
 
   resume(): void {
-    if (this.linkCredit > CREDIT / 2 || this.phase !== 'open') return
-    this.linkCredit = CREDIT
+    if (this.linkCredit > SENDER_LINK_CREDIT / 2 || this.phase !== 'open') return
+    this.linkCredit = SENDER_LINK_CREDIT
     this.sendFlow()
   }
 

@@ -12,7 +12,7 @@ import { writeError } from './conditions.ts'
 import type { FrameOutput } from './frame-output.ts'
 import type { ReplyToken } from './receipts.ts'
 
-/** Matches deprecated or malformed RabbitMQ addresses. As plain queue names, they would swallow messages. */
+/** Matches deprecated or malformed RabbitMQ addresses, which must not be mistaken for plain queue names. */
 const OLD_ADDRESS = /^\/(queues|exchanges?|amq\/queue|topic)\//
 
 /** Handles the attach and detach of a link. An ended link keeps its handle until the client detaches. */
@@ -122,7 +122,7 @@ export abstract class Link {
   /** Refuses an outdated RabbitMQ address, which would otherwise be taken as a queue name. */
   checkedAddress(address: Address): Address {
     const { isRabbitAddress, kind, name } = address
-    if (name.startsWith('/queue/')) this.channel.container.note('address prefix /queue/')
+    if (name.startsWith('/queue/')) this.channel.container.logIgnored('address prefix /queue/')
     if (isRabbitAddress || kind !== 'queue' || !OLD_ADDRESS.test(name) || this.client.host.queues.find(name))
       return address
     throw new Refusal(
@@ -131,7 +131,7 @@ export abstract class Link {
     )
   }
 
-  /** Whether `user-id` must match the login. As in ActiveMQ, it need not for a plain name on a broker without users. */
+  /** Whether `user-id` must match the login: always for a RabbitMQ address, else only if the broker has users. */
   protected checksUserId(isRabbitAddress: boolean): boolean {
     return isRabbitAddress || !this.client.parts.accounts.hasOnlyGuest
   }

@@ -13,7 +13,7 @@ export class PartialMessage {
   readonly bytesMax: number
   readonly #memory: ContentMemory
   #buffer = NO_BYTES
-  #hasClaim = false
+  #hasMemoryReserved = false
 
   constructor(memory: ContentMemory, bytesMax: number) {
     this.#memory = memory
@@ -42,24 +42,24 @@ export class PartialMessage {
   #grow(keptBytes: number): void {
     const memory = this.#memory
     const grown = memory.take(
-      this.#hasClaim
+      this.#hasMemoryReserved
         ? Math.min(3 * this.bytes, this.bytesMax)
         : Math.max(this.bytes, Math.min(2 * this.bytes, SMALL_ITEM_BYTES)),
     )
     this.#buffer.copy(grown, 0, 0, keptBytes)
     if (this.#buffer !== NO_BYTES) memory.release(this.#buffer)
     this.#buffer = grown
-    if (this.#hasClaim || this.bytes <= SMALL_ITEM_BYTES) return
+    if (this.#hasMemoryReserved || this.bytes <= SMALL_ITEM_BYTES) return
     if (memory.expectedBytes >= LARGE_MESSAGES_MAX * this.bytesMax)
       throw new Refusal('resource', `more than ${LARGE_MESSAGES_MAX} large messages are incomplete`)
-    this.#hasClaim = true
+    this.#hasMemoryReserved = true
     memory.expect(this.bytesMax)
   }
 
   #release(): void {
     if (this.#buffer !== NO_BYTES) this.#memory.release(this.#buffer)
-    if (this.#hasClaim) this.#memory.expect(-this.bytesMax)
+    if (this.#hasMemoryReserved) this.#memory.expect(-this.bytesMax)
     this.#buffer = NO_BYTES
-    this.#hasClaim = false
+    this.#hasMemoryReserved = false
   }
 }

@@ -19,8 +19,8 @@ export class ProducerLink extends IncomingLink {
   /** Set if the link's address is a RabbitMQ path, such as `/queues/NAME`. */
   #rabbitAddress: Address | undefined
 
-  note(request: string): void {
-    this.channel.container.note(request)
+  logIgnored(request: string): void {
+    this.channel.container.logIgnored(request)
   }
 
   admitBytelessItems(): void {
@@ -29,7 +29,7 @@ export class ProducerLink extends IncomingLink {
 
   verifyUserId(userId: string, isRabbitAddress: boolean): boolean {
     if (!this.checksUserId(isRabbitAddress)) {
-      this.note('check of user-id on a broker without users')
+      this.logIgnored('check of user-id on a broker without users')
       return false
     }
     try {

@@ -8,7 +8,7 @@ export interface IncomingDelivery {
   transactionId: number | undefined
 }
 
-/** A pending reply: a delivery to settle, or a callback. Replies stay in order, so handles can be reused at once. */
+/** A pending reply: a delivery to settle, or a callback that runs after all earlier replies. */
 export type ReplyToken = IncomingDelivery | ((refusal: Refusal | undefined) => void)
 
 /** Sends the pending replies. Consecutive deliveries of a link share one disposition. */

@@ -16,7 +16,7 @@ import { failureOf, Request } from './requests.ts'
 
 export const MANAGEMENT_ADDRESS = '/management'
 
-const UNSENT_MAX = 64
+const UNSENT_RESPONSES_MAX = 64
 const BUSY_RETRY = { pauseMs: 20, countMax: 1500 } as const
 
 interface PairOwner {
@@ -92,7 +92,7 @@ export class ReplyLink extends Link {
   #readyCount = 0
 
   get hasRoom(): boolean {
-    return this.#unsent.length < UNSENT_MAX
+    return this.#unsent.length < UNSENT_RESPONSES_MAX
   }
 
   add(response: Buffer): void {

@@ -19,7 +19,7 @@ export interface GivenRequest {
 export interface Response {
   readonly status: number
   readonly body?: JmsValue
-  /** The node of a queue, sent as `leader` and `replicas`. Java's client needs an array, which `JmsValue` lacks. */
+  /** A queue's broker node, which the response sends as the fields `leader` and `replicas`. */
   readonly node?: string
 }
 

@@ -35,7 +35,7 @@ const BINDING_DEFAULTS = {
   arguments: NO_FIELDS,
 }
 
-const DONE: Response = { status: 204 }
+const NO_CONTENT_RESPONSE: Response = { status: 204 }
 
 export function failureOf(error: unknown, log: Logger): Response {
   const { message, reason } = refusalOf(error, log)
@@ -49,12 +49,12 @@ export class Request {
   /** Whether the request has changed a durable definition. */
   hasDurableChange = false
   readonly #session: Session
-  readonly #given: GivenRequest
+  readonly #request: GivenRequest
   readonly #declarations: VhostDeclarations
 
   constructor(session: Session, given: GivenRequest) {
     this.#session = session
-    this.#given = given
+    this.#request = given
     this.#declarations = new VhostDeclarations(session, () => {
       this.hasDurableChange = true
     })
@@ -62,7 +62,7 @@ export class Request {
 
   /** Runs the request. It can be retried after a `busy` error. */
   run(): Response | Promise<Response> {
-    const { method, target } = this.#given
+    const { method, target } = this.#request
     const [, kind, segment = '', rest = '', query = ''] =
       /^\/(\w+)(?:\/([^/?]+))?([^?]*)(?:\?(.*))?$/s.exec(target) ?? []
     const name = unescaped(segment)
@@ -79,7 +79,7 @@ export class Request {
         return this.#declareExchange(name)
       case 'DELETE /exchanges/*':
         this.#declarationsFor('exchange.delete').deleteExchange(name)
-        return DONE
+        return NO_CONTENT_RESPONSE
       case 'POST /bindings':
         return this.#bind()
       case 'GET /bindings':
@@ -91,7 +91,7 @@ export class Request {
     }
   }
 
-  /** Also shows another connection's exclusive queue, because responders look up their requester's reply queue. */
+  /** Describes a queue, even another connection's exclusive one, because RPC servers look up reply queues. */
   #inspectQueue(name: string): Response {
     const { host, parts } = this.#session
     if (isDirectReplyKey(name) && parts.amqp.vhosts.replies.find(host.name, name))
@@ -124,7 +124,7 @@ export class Request {
     const { arguments: table, auto_delete, durable, internal, type } = this.#fields(EXCHANGE_DEFAULTS)
     const flags = { isDurable: durable, isAutoDelete: auto_delete, isInternal: internal }
     this.#declarationsFor('exchange.declare').declareExchange({ name, type, ...flags, arguments: table })
-    return DONE
+    return NO_CONTENT_RESPONSE
   }
 
   async #bind(): Promise<Response> {
@@ -145,17 +145,17 @@ export class Request {
     }
     await this.#declarationsFor(`${kind}.bind`).prepareBinding(binding)
     this.#declarations.changeBinding('bind', binding)
-    return DONE
+    return NO_CONTENT_RESPONSE
   }
 
   #unbind(query: URLSearchParams): Response {
     const [place, hash] = [bindingFromQuery(query), query.get('args')]
     const binding = hash ? this.#bindingsAt(place).find((each) => hashOf(each) === hash) : place
     if (binding) this.#declarationsFor(`${place.kind}.unbind`).changeBinding('unbind', binding)
-    return DONE
+    return NO_CONTENT_RESPONSE
   }
 
-  /** Lists each binding with both 32-bit and 64-bit integers, because Java's client compares arguments to unbind. */
+  /** Lists bindings, each with 32-bit and with 64-bit integer arguments, so that Java's client finds an exact match. */
   #listBindings(query: URLSearchParams): Response {
     const place = bindingFromQuery(query)
     const { destination, key, kind, source } = place
@@ -220,7 +220,7 @@ export class Request {
   }
 
   #fields<Fields extends Table>(defaults: Fields): Fields {
-    const { body } = this.#given
+    const { body } = this.#request
     const typeOf = (value: Value | undefined): string =>
       typeof value === 'object' ? String(isTable(value)) : typeof value
     for (const [name, value] of Object.entries(body))

@@ -95,7 +95,7 @@ export function headWithout(message: QueueMessage, names: Pick<ReadonlySet<strin
 function readPlain({ annotations, header, properties }: Sections): PlainHead {
   const priority = header.skip().integer()
   return {
-    // Read it like a correlation id, so that it gets no JMS `ID:` prefix.
+    // Read the message id like a correlation id, so that it gets no JMS `ID:` prefix.
     messageId: readId(properties, 'correlation'),
     priority: priority < 0 ? undefined : Math.min(priority, 255),
     headers: [...readEntries(annotations)].filter(([name]) => HEADER_ANNOTATION.test(name)),

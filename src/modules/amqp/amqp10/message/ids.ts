@@ -30,6 +30,6 @@ export function writeId(writer: Writer, id: string | undefined): Writer {
   if (type === 'BINARY' && rest.length % 2 === 0 && /^[\da-f]*$/i.test(rest))
     return writer.binary(Buffer.from(rest, 'hex'))
   if (type !== 'UUID' || !/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(rest)) return writer.text(id)
-  writer.put(T.uuid, 0)
+  writer.writeTypeCode(T.uuid, 0)
   return writer.raw(Buffer.from(rest.replaceAll('-', ''), 'hex'))
 }

@@ -30,9 +30,9 @@ const ADDRESS_LENGTH_MAX = 2048
 const [REPEAT, CRON] = ['x-opt-delivery-repeat', 'x-opt-delivery-cron']
 
 /** Caps delays and TTLs at about 100 years, so that sums of times remain safe integers. */
-const SPAN_MS_MAX = 3e12
+const DURATION_MS_MAX = 3e12
 
-/** A shared buffer with the head of the last message that got a stamp (see sections.ts). */
+/** A reused buffer for a message's head with the broker's flags added (the stamp in sections.ts). */
 const STAMP_WRITER = new Writer()
 
 interface Owner {
@@ -41,8 +41,8 @@ interface Owner {
   /** Validates an address. @throws Refusal */
   checkedAddress(address: Address): Address
   /** Logs a request that the broker accepts but ignores. */
-  note(request: string): void
-  /** Called if a head has an array with more items than bytes, which 0.12.0 cannot read. @throws MqError */
+  logIgnored(request: string): void
+  /** Requires the feature level that can store arrays of zero-byte items, such as nulls. @throws MqError */
   admitBytelessItems(): void
 }
 
@@ -53,9 +53,9 @@ export class IncomingMessage implements SendRequest {
   readonly sequence = 0
   destinations: readonly Address[]
   isPersistent = false
-  readonly #isRelay: boolean
+  readonly #isAnonymousRelay: boolean
   readonly #owner: Owner
-  #to: string | undefined
+  #lastToAddress: string | undefined
   #kindCode = -1
   #hasHeaderDelay = false
 
@@ -63,7 +63,7 @@ export class IncomingMessage implements SendRequest {
   constructor(target: Address | undefined, owner: Owner) {
     this.#owner = owner
     this.destinations = target ? [target] : []
-    this.#isRelay = !target
+    this.#isAnonymousRelay = !target
   }
 
   /** Parses and validates one message. @throws MqError, Refusal */
@@ -87,9 +87,9 @@ export class IncomingMessage implements SendRequest {
     message.lacksPriority = header.peek() === T.null
     message.priority = Math.min(Math.max(header.integer(0), 0), 255)
     const kindCode = this.#readAnnotations(sections, nowMs)
-    if (sections.deliveryAnnotations.hasMore) this.#owner.note('delivery annotations')
+    if (sections.deliveryAnnotations.hasMore) this.#owner.logIgnored('delivery annotations')
     const userId = readUserId(properties.skip())
-    if (this.#isRelay) this.#setDestination(properties.text(this.#to), kindCode)
+    if (this.#isAnonymousRelay) this.#setDestination(properties.text(this.#lastToAddress), kindCode)
     else properties.skipText()
     const isRabbitAddress = this.#applyRules(sections, userId)
     const ttlMs = header.integer(0)
@@ -143,7 +143,7 @@ export class IncomingMessage implements SendRequest {
       )
   }
 
-  /** Stamps the message with the flags that later conversions need. @returns whether RabbitMQ's rules apply */
+  /** Applies JMS or RabbitMQ rules by address, and stores flags for later conversions. @returns true for RabbitMQ's */
   #applyRules(sections: Sections, userId: string | undefined): boolean {
     const { message } = this
     const isRabbitAddress = this.destinations[0]?.isRabbitAddress === true
@@ -157,8 +157,9 @@ export class IncomingMessage implements SendRequest {
 
   #applyJmsLimits(): void {
     const { message } = this
-    if (this.#hasHeaderDelay) this.#owner.note('annotation x-delay')
-    if (message.moreKeys.length > 0) this.#owner.note("annotation x-cc without an address in RabbitMQ's form")
+    if (this.#hasHeaderDelay) this.#owner.logIgnored('annotation x-delay')
+    if (message.moreKeys.length > 0)
+      this.#owner.logIgnored("annotation x-cc without an address in RabbitMQ's form")
     message.moreKeys = NO_KEYS
     message.priority = message.lacksPriority ? DEFAULT_PRIORITY : Math.min(message.priority, 9)
     message.lacksPriority = false
@@ -167,10 +168,10 @@ export class IncomingMessage implements SendRequest {
   #setDestination(to: string | undefined, kindCode: number): void {
     if (to === undefined)
       throw new MqError('messageIllegal', "a message on a link without an address needs the property 'to'")
-    if (to === this.#to && kindCode === this.#kindCode) return
+    if (to === this.#lastToAddress && kindCode === this.#kindCode) return
     checkAddress(to)
     this.destinations = [this.#owner.checkedAddress(destinationOf(to, kindCode))]
-    this.#to = to
+    this.#lastToAddress = to
     this.#kindCode = kindCode
   }
 }
@@ -214,5 +215,5 @@ function checkAddress({ length }: string): void {
 }
 
 function spanOf(ms: number): number {
-  return ms > 0 ? Math.min(Math.ceil(ms), SPAN_MS_MAX) : 0
+  return ms > 0 ? Math.min(Math.ceil(ms), DURATION_MS_MAX) : 0
 }

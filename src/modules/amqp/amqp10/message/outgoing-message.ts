@@ -69,7 +69,7 @@ export function writeNative(
   return new Reader(body, bodyAt, bodyEnd)
 }
 
-/** Like `writeNative`, for a message from another protocol. */
+/** Writes the start of a message from another protocol as AMQP 1.0. @returns the rest, which is not copied */
 export function writeConverted(
   writer: Writer,
   { format, isRabbitAddress, message }: Outgoing & { readonly format: JmsFormat },
@@ -118,7 +118,7 @@ function writeHeader(
     .end()
 }
 
-/** Whether a JMS message's `to` differs from its current destination. Other senders may put anything in `to`. */
+/** Whether a JMS message's `to` property differs from the destination that delivers it. False for other messages. */
 function namesOtherDestination(sections: Sections, { destination }: DeliveryInfo): boolean {
   const kindCode = sections.annotation(DESTINATION_KIND)
   const { properties } = sections
@@ -131,7 +131,7 @@ function namesOtherDestination(sections: Sections, { destination }: DeliveryInfo
   return kind !== destination.kind || name !== destination.name
 }
 
-/** Writes the annotations. @param moved set if the message is now at another destination than it names */
+/** Writes the message annotations. @param moved set if the message is no longer at its original destination */
 function writeAnnotations(
   writer: Writer,
   { isRabbitAddress, message }: Outgoing,

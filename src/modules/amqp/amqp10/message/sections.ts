@@ -19,7 +19,7 @@ export const BODY_KIND = 'x-opt-jms-msg-type'
 export const BODY_KINDS = ['none', 'object', 'map', 'bytes', 'stream', 'text'] as const
 export const JAVA_OBJECT = 'application/x-java-serialized-object'
 
-/** The stamp flags: the message was sent to a RabbitMQ address; its `user-id` is verified. */
+/** Flag in a stored head: the message was sent to a RabbitMQ address. The next flag: `user-id` is verified. */
 export const RABBIT_RULES = 1
 export const USER_ID_VERIFIED = 2
 
@@ -72,7 +72,7 @@ export class Sections {
     return readValue(find(this.application, name))
   }
 
-  /** Copies the message's head, with a stamp in place of the delivery annotations. */
+  /** Copies the message's head, and replaces its delivery annotations with the broker's flag bits (`stamp`). */
   writeStamped(writer: Writer, { head, headAt, headEnd }: QueueMessage, stamp: number): Writer {
     writer.raw(head, headAt, Math.max(this.header.end, headAt))
     return writer.map(D.deliveryAnnotations).int8(T.ubyte, stamp).end().raw(head, this.forwardedAt, headEnd)

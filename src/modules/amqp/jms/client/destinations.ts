@@ -24,13 +24,13 @@ import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { QueueOptions } from '../model/requests.ts'
 
-/** When an unused transient queue expires. It can outlive its consumers after a leader change. */
+/** An unused transient queue is deleted after this time. A leader change can leave one without consumers. */
 const ORPHAN_MS_MAX = 60_000
 
-/** The prefix of broker-chosen names for temporary destinations. ActiveMQ's client has its host name there. */
+/** The prefix of the names that the broker gives to temporary destinations, in ActiveMQ's `ID:host` style. */
 const OWN_PREFIX = 'ID:ternmq~'
 
-/** Finds and creates a client's queues, and checks its permissions. Temporary destinations need none. */
+/** Finds and creates a client's queues, and checks its permissions, except for temporary destinations. */
 export class Destinations {
   readonly #session: Session
   /** The name of the last temporary destination whose name the client has chosen. */
@@ -108,7 +108,7 @@ export class Destinations {
     )
   }
 
-  /** Refuses conflicting arguments. JMS queues only log most, because 0.12.0 ignored them and clients rely on that. */
+  /** Refuses arguments that conflict with an existing queue. For a JMS queue, most conflicts are only logged. */
   checkArguments(queue: Queue, given: Table): Queue {
     const own = this.#session.host.queues.definitionOf(queue).arguments
     for (const [name, value] of Object.entries(given)) {
@@ -141,7 +141,7 @@ export class Destinations {
 
   /** Creates a temporary destination that ends with this connection. No client can reuse its name. */
   createTemporary(kind: 'tempQueue' | 'tempTopic'): Destination {
-    // ActiveMQ's client parses such a name as a connection id and a number.
+    // Use the form `connectionId:number`, because ActiveMQ's client parses temporary names that way.
     const destination = {
       kind,
       name: `${OWN_PREFIX}${this.#session.parts.random.bytes(16).toString('hex')}:1`,
@@ -150,7 +150,7 @@ export class Destinations {
     return destination
   }
 
-  /** Refreshes the reservation of the last temporary name. Also called on close, because the oldest are evicted. */
+  /** Renews this user's claim to the last temporary destination name, because the oldest claims are evicted. */
   renewReservation(): void {
     const { host, parts, permit } = this.#session
     if (this.#reservedName !== undefined && parts.broker.queues.isServing)
@@ -242,7 +242,7 @@ export class Destinations {
       )
   }
 
-  /** Checks the permission to delete, and audits a refusal here. `Session.refusalOf` would audit it as a creation. */
+  /** Checks the permission to delete a queue, and audits a refusal as `queue.delete`. */
   #admitDeletion(name: string): void {
     const { permit } = this.#session
     try {

@@ -22,8 +22,8 @@ const PAUSE_MS = { min: 5, max: 500 } as const
 const BUSY_MS_MAX = 30_000
 
 /**
- * The operations of a JMS client. Those with a token never throw, but report to `ClientPeer.answer`. Pass errors of the
- * others to `refuse`. While the store is busy or a quota is used up, no further frame is handled.
+ * Runs the requests of a JMS client. Methods with a reply token never throw, but report to `ClientPeer.answer`; pass
+ * errors of other methods to `refuse`. Frames wait while the store is busy or a quota is used up.
  */
 export class JmsClient<Token> extends VhostSession<Token> {
   readonly #replies = new OrderedReplies(this.parts, this.peer)
@@ -147,7 +147,7 @@ export class JmsClient<Token> extends VhostSession<Token> {
     return undefined
   }
 
-  /** Starts a consumer, which may deliver before the next reply. A durable subscription makes that reply sync. */
+  /** Starts a consumer, which may deliver at once. For a durable subscription, the next reply waits for a sync. */
   consume(order: ConsumeRequest, sink: ConsumerSink): JmsConsumer {
     if (this.isEnded) throw new Refusal('unavailable', 'the connection has ended')
     const consumer = new JmsConsumer(this, order, sink)

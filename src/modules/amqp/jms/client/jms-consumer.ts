@@ -100,7 +100,7 @@ export class JmsConsumer implements ReaderOwner {
     this.session.parts.turn.addWork(() => dried('turn'))
   }
 
-  /** Closes the consumer and requeues its messages. For the parameters, see `UnackedMessages.closing`. */
+  /** Closes the consumer, and requeues its messages. @param seen the last delivery that the application saw */
   close(seen?: LastSeenDelivery, returned?: (tag: number) => void): void {
     if (this.session.consumers.delete(this)) runToEnd(this.closing(seen, returned))
   }
@@ -225,7 +225,7 @@ export class JmsConsumer implements ReaderOwner {
   #add(queue: Queue, destination: Destination | undefined): void {
     if (this.readers.has(queue)) return
     const charge = this.session.peer.chargeOf('consumers')
-    // Never refuse a subscription's reader: its queue was just created, and is deleted only with the reader.
+    // Skip the memory check for a subscription, because a refusal would leave its new queue behind.
     if (destination) charge.check(READER_BYTES)
     this.readers.set(queue, new QueueReader(this, queue, destination))
     charge.count(READER_BYTES)
@@ -237,7 +237,7 @@ export class JmsConsumer implements ReaderOwner {
     this.session.peer.chargeOf('consumers').count(-READER_BYTES)
     subscription.cancel()
     if (destination || this.order.subscription || !queues.isServing) return
-    // Compare first, because the queues may have been reloaded meanwhile.
+    // Delete the queue only if it is still the same object, because the queues may have been reloaded.
     if (queues.find(queue.shape.space, queue.name) === queue) queues.delete(queue)
   }
 
@@ -270,7 +270,7 @@ function isPattern({ kind, name }: Destination): boolean {
   return kind === 'queue' && hasWildcard(name)
 }
 
-/** Whether a pattern reads a queue. The queues of other virtual topic patterns would only add duplicates. */
+/** Whether a wildcard consumer reads a queue. It skips other wildcard queues of virtual topics, as duplicates. */
 function patternReadsQueue(pattern: string, queue: string): boolean {
   return matchesWildcards(pattern, queue) && !(virtualTopicOf(pattern) && hasWildcard(queue))
 }

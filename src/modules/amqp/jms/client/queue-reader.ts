@@ -29,7 +29,7 @@ export class QueueReader implements Receiver {
   readonly accepts: Receiver['accepts']
   readonly jmsDefaults: Receiver['jmsDefaults']
   readonly subscription: Subscription
-  /** The destination that this queue represents. Undefined for a topic subscription, whose bindings filter. */
+  /** The JMS destination of this queue. Undefined if the queue belongs to a topic subscription. */
   readonly destination: Destination | undefined
   readonly #owner: ReaderOwner
 
@@ -94,7 +94,7 @@ export class QueueReader implements Receiver {
   }
 }
 
-/** Returns the JMS defaults for a consumer. As in RabbitMQ, one with a RabbitMQ address gets none. */
+/** Returns the JMS delivery defaults for a consumer, or none if it uses a RabbitMQ address. */
 function defaultsOf({ destinations, limitsRedelivery }: ConsumeRequest): Receiver['jmsDefaults'] {
   if (destinations.every(({ kind }) => kind === 'exchange')) return undefined
   return { returnsMax: limitsRedelivery ? Number.POSITIVE_INFINITY : JMS_RETURNS_MAX }

@@ -80,7 +80,7 @@ export class Sender {
     for (const key of moreKeys) this.#session.permit.checkPublish(exchangeOf(address), key)
   }
 
-  /** Whether all destinations are deleted temporary ones. Refusing such a late reply would disconnect the responder. */
+  /** Whether to drop a send to only deleted temporary destinations. Refusing it would disconnect the sender. */
   #dropsLateReply(destinations: readonly Destination[]): boolean {
     const { parts, peer } = this.#session
     for (const destination of destinations)
@@ -92,11 +92,11 @@ export class Sender {
     return true
   }
 
-  /** Stores a non-transacted send. After a failover, a repeated send that was refused must not count as stored. */
+  /** Stores a send outside a transaction. A repeat of a send that was refused before a failover is refused again. */
   #storeUntransacted(sending: SendRequest): number {
     const { destinations, producer, sequence } = sending
     const { marks } = this.#session.parts.amqp.jms
-    // Sequence numbers begin at 1.
+    // Use 0 for an unknown producer, because sequence numbers begin at 1.
     const last = producer === undefined ? 0 : Math.max(marks.lastOf(producer), 0)
     if (producer !== undefined && sequence < last && marks.hasSkipped(producer, sequence))
       throw new Refusal('resource', 'the message was refused before the failover; send it again')

@@ -12,7 +12,7 @@ import { bindingOf, type Destinations } from './destinations.ts'
 
 const NAME_BYTES_MAX = 240
 
-/** Stores a subscription's `[[[exchange, key], ...], binding arguments]`, because operators can remove the bindings. */
+/** The queue argument with a subscription's topics and selector. It is needed because operators can remove bindings. */
 const INTEREST_ARGUMENT = 'x-jms-interest'
 
 /** Manages JMS subscriptions. Each is a queue whose bindings carry its topics and its selector. */
@@ -105,9 +105,7 @@ export class Subscriptions {
     return queue
   }
 
-  /**
-   * Whether the subscription uses an ordinary queue. An internal queue from 0.12.0 stays in use: it can have messages.
-   */
+  /** Whether a subscription uses an ordinary named queue. False if it still has an internal queue from 0.12.0. */
   #isQueueName(named: Omit<SubscriptionName, 'isShared'>): boolean {
     return named.queue !== undefined && !this.#session.host.queues.find(this.#nameOf(named))
   }
@@ -143,7 +141,7 @@ export class Subscriptions {
     })
   }
 
-  /** Finds a subscription and checks access to its topics. That is its only protection: client ids can be faked. */
+  /** Finds a subscription, and checks the permissions for its topics, because a client id alone can be faked. */
   #find(named: Omit<SubscriptionName, 'isShared'>): Queue | undefined {
     const { host, permit } = this.#session
     const queue = host.queues.find(this.#nameOf(named))

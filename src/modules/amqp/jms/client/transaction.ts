@@ -97,7 +97,7 @@ export function copyOf({
   return { message: message.copy(), destinations: [...destinations], isPersistent, producer, sequence }
 }
 
-/** @param cause the client's reason for a rejection */
+/** Acks, requeues or rejects a delivery. @param cause the client's reason for a rejection */
 export function settle(delivery: Delivery, verdict: Verdict, cause?: string): void {
   if (verdict === 'consumed') delivery.ack()
   else if (verdict === 'rejected') delivery.reject(cause)

@@ -13,14 +13,14 @@ export class UnackedLimit {
   readonly #window: Pick<SendWindow, 'countUnacked'>
   readonly #onRoom: () => void
 
-  /** @param onRoom called when `room` rises from 0 */
+  /** @param onRoom called when deliveries may continue after the limit was reached */
   constructor(window: Pick<SendWindow, 'countUnacked'>, onRoom: () => void, countMax = UNACKED_MAX) {
     this.#window = window
     this.room = countMax
     this.#onRoom = onRoom
   }
 
-  take(): void {
+  reserveOne(): void {
     this.room--
     this.#window.countUnacked(1)
   }
@@ -50,7 +50,7 @@ export class UnackedMessages {
 
   add(tag: number, delivery: Delivery): void {
     this.#all.set(tag, delivery)
-    this.#limit.take()
+    this.#limit.reserveOne()
   }
 
   returnCountOf(tag: number): number {

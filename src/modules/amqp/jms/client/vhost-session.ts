@@ -6,7 +6,7 @@ import type { ListedClient } from '../../../../protocol/model/listed-client.ts'
 import { SendWindow } from '../../../contract/send-window.ts'
 import { VhostDenial, VhostPermit } from '../../model/access/vhost-permit.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
-import { JMS } from '../../model/jms/jms-state.ts'
+import { JMS_FEATURE } from '../../model/jms/jms-state.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
 import type { ChannelFacts, ConnectionFacts, VhostConnection } from '../../model/types/clients.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
@@ -84,7 +84,7 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
     const { holders } = broker.feature(amqpModel).jms
     checkName('the client id', clientId ?? '')
     checkName('the connection id', connectionId ?? '')
-    broker.store.features.use(JMS)
+    broker.store.features.use(JMS_FEATURE)
     broker.queues.checkServing(true)
     const [ofConnection, ofClient] = claimsOf(login, greeting)
     if (holders.has(ofClient))
@@ -150,7 +150,7 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
   }
 
   logIgnored(request: string): void {
-    this.parts.ignored.note(request, { peer: this.peer.address, vhost: this.host.name })
+    this.parts.ignored.logOnce(request, { peer: this.peer.address, vhost: this.host.name })
   }
 
   /** Resumes the consumers round-robin, so that the first one cannot fill the window each time. */

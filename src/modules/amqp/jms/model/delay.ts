@@ -4,7 +4,7 @@ import type { Destination } from '../../model/jms-message/destination.ts'
 import { JavaNumber, type JmsValue } from '../../model/jms-message/jms-value.ts'
 import { Refusal } from './refusal.ts'
 
-/** Removed before a message is stored. Otherwise a message that a consumer forwards would be delayed again. */
+/** ActiveMQ's delay property. It is removed before storing, so that a forwarded message is not delayed again. */
 export const DELAY_PROPERTY = 'AMQ_SCHEDULED_DELAY'
 const PERIOD = 'AMQ_SCHEDULED_PERIOD'
 
@@ -27,7 +27,7 @@ export function delayOf(properties: Properties): number | undefined {
       `AMQ_SCHEDULED_REPEAT and AMQ_SCHEDULED_CRON are not supported; send each message with ${DELAY_PROPERTY}`,
     )
   const [delayMs, periodMs] = [millisecondsOf(properties, DELAY_PROPERTY), millisecondsOf(properties, PERIOD)]
-  // Without a delay, ActiveMQ waits one period. A message with a job id has waited already, but keeps its period.
+  // As in ActiveMQ, the period acts as the delay, unless a job id shows that the message has waited already.
   return !delayMs && periodMs && !properties.get(JOB_PROPERTY) ? periodMs : delayMs
 }
 

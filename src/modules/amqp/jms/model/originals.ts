@@ -5,10 +5,10 @@ import type { Destination } from '../../model/jms-message/destination.ts'
 import type { JmsMap, JmsValue } from '../../model/jms-message/jms-value.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 
-/** The property that lists a composite destination. One prefix search finds both it and `ORIGINAL_ADDRESS`. */
+/** The property that lists all destinations of a composite send. It shares its prefix with `ORIGINAL_ADDRESS`. */
 const ORIGINAL_LIST = `${ORIGINAL_ADDRESS}ES`
 
-/** Validates the list, because clients can set the property and OpenWire strings are limited to 64 KiB. */
+/** Matches a valid destination list. Clients can set that property, and OpenWire strings are limited to 64 KiB. */
 const DESTINATION_LIST = /^(?:(?:queue|topic):\/\/[^,]{1,765}(?:,|$)){1,64}$/
 const LIST_LENGTH_MAX = 20_000
 

@@ -20,7 +20,7 @@ export interface JmsParts extends VhostGatewayParts {
 /** A JMS connection that sends replies. A token identifies a request, for example by its command id. */
 export interface ClientPeer<Token> extends PeerConnection {
   readonly isTls: boolean
-  /** Sends the results of requests, in request order. A refused send without a token has an empty list. */
+  /** Sends the replies for these requests, in order. `tokens` is empty for a refused send that expects no reply. */
   answer(tokens: readonly Token[], refusal: Refusal | undefined): void
   fail(error: unknown): void
 }

@@ -2,7 +2,7 @@ import { type ErrorKind, MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
 import { HostError, type VhostReason } from '../../model/types/vhost-error.ts'
 
-/** Each gateway maps these reasons to its protocol's errors. After `unavailable`, a client should reconnect. */
+/** Why a request was refused. Each gateway maps this to its own errors. `unavailable` asks the client to reconnect. */
 export type Reason =
   | 'security'
   | 'clientId'
@@ -26,7 +26,7 @@ export class Refusal extends Error {
   }
 }
 
-/** No queue got a message sent to a RabbitMQ address. That is frequent, so one error object is shared. */
+/** The error for a message that reaches no queue through a RabbitMQ address. It is frequent, so it is preallocated. */
 export const UNROUTED: Refusal = new Refusal('destination', 'the message has no route to a queue')
 
 const REASON_BY_VHOST_REASON: Readonly<Record<VhostReason, Reason>> = {

@@ -13,7 +13,7 @@ export interface HandshakeInfo {
   /** A second connection with the same client id is refused, unless `sharesClientId` is set. */
   readonly clientId?: string | undefined
   readonly sharesClientId?: boolean
-  /** Stays the same across a failover. A new connection with this id closes the old one. */
+  /** The client's connection id, which survives a failover. A new connection with this id closes the old one. */
   readonly connectionId?: string
   readonly mechanism: string
   readonly heartbeatSeconds: number
@@ -25,11 +25,11 @@ export interface HandshakeInfo {
 
 /** A message to send. It is used only during the call, so one object can be reused for all sends. */
 export interface SendRequest {
-  /** The caller sets `format`, head, body, `priority`, `ttlMs` and `delayMs`. */
+  /** The message, in which the caller has set `format`, head, body, `priority`, `ttlMs` and `delayMs`. */
   message: QueueMessage
   destinations: readonly Destination[]
   isPersistent: boolean
-  /** The key from `JmsClient.producerOf`. A send with an old `sequence` is confirmed, but not stored again. */
+  /** The producer's deduplication key. A send with an old `sequence` is confirmed, but not stored again. */
   producer: string | undefined
   sequence: number
 }
@@ -52,7 +52,7 @@ export interface QueueOptions {
 
 /** Which messages a consumer wants: destinations and filters. A subscription stores this. */
 export interface MessageSelection {
-  /** The names can contain wildcards. */
+  /** The queues or topics to consume from. Their names can contain wildcards. */
   readonly destinations: readonly Destination[]
   readonly selector?: string | undefined
   readonly isNoLocal?: boolean
@@ -69,7 +69,7 @@ export interface ConsumeRequest extends MessageSelection {
   readonly isPresettled?: boolean
   /** Whether the client itself rejects a message after some deliveries, so that the broker needs no default limit. */
   readonly limitsRedelivery?: boolean
-  /** The prefix of this connection's message ids. It implements `isNoLocal` for queues, which store no origin. */
+  /** The prefix of this connection's message ids, by which a no-local queue consumer skips its own messages. */
   readonly ownIdPrefix?: string | undefined
   readonly isBrowser?: boolean
   readonly isExclusive?: boolean

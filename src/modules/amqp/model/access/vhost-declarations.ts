@@ -29,7 +29,7 @@ export class VhostDeclarations {
     return queue
   }
 
-  /** @returns the number of ready messages that the queue had */
+  /** Deletes a queue. @returns the number of ready messages that it had */
   deleteQueue(name: string, conditions?: DeleteConditions): number {
     const { permit } = this.#client
     permit.require('configure', 'queue', name)
@@ -67,7 +67,7 @@ export class VhostDeclarations {
     if (found?.isDurable) this.#onDurableChange('exchange.delete', subjectOf('exchange', name))
   }
 
-  /** Call this before `changeBinding('bind')`. @returns a promise if the bind must wait */
+  /** Looks up a binding's topic on other brokers. Call it before binding. @returns a promise if the bind must wait */
   prepareBinding(binding: Binding): Promise<void> | undefined {
     const { permit } = this.#client
     permit.checkBind(binding)

@@ -56,7 +56,7 @@ export class VhostPermit {
 
   checkDeclare(kind: DestinationKind, name: string, declared: Table): void {
     this.require('configure', kind, name)
-    // Such a queue would receive the late replies for a deleted temporary destination.
+    // Refuse the names of JMS temporary queues, or this queue could receive another client's late replies.
     if (kind === 'queue' && isTemporary(destinationAt({ exchange: '', key: name })))
       throw new HostError(
         'accessRefused',

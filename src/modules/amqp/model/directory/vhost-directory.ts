@@ -118,7 +118,7 @@ export class VhostDirectory {
     return existed
   }
 
-  /** Adds a listener for when no group has a virtual host any more. Only the deleting broker calls it. */
+  /** Adds a listener for the cluster-wide deletion of a virtual host. It runs only on the deleting broker. */
   onDeleted(listener: (name: string) => unknown): void {
     this.#deletionListeners.push(listener)
   }
@@ -204,7 +204,7 @@ export class VhostDirectory {
     return this.#parts.catalogue.change(edit, { reach: 'live' })
   }
 
-  /** Chooses a group: by default this one, which is up and saves clients a hop; else the one with the fewest vhosts. */
+  /** Chooses the broker group for a virtual host: preferably this one, else the one with the fewest virtual hosts. */
   #chooseGroup(draft: Pick<CatalogueDraft, 'get'>, wanted: string | undefined): string {
     const { catalogue } = this.#parts
     const others = this.namesByOtherGroup()

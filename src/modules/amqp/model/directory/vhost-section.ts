@@ -41,7 +41,7 @@ export class VhostSection implements CatalogueSection<VhostEntry> {
     parts.catalogue.listen(() => this.#startRetryTimer())
   }
 
-  /** Applies all entries after each takeover. Call it last, so that other modules take over before a host is deleted. */
+  /** Reapplies all catalogue entries after each takeover. Call it after other modules have added their listeners. */
   followTakeovers(): void {
     const { catalogue, engine, vhosts } = this.#parts
     engine.listen({
@@ -66,7 +66,7 @@ export class VhostSection implements CatalogueSection<VhostEntry> {
     return [...new Set([DEFAULT_VHOST, ...vhosts.stored.keys()])].filter((name) => this.local(name))
   }
 
-  /** Always true: virtual hosts are stored in the log, which is checked separately. */
+  /** Always true: the check for an empty store already covers virtual hosts, because they are in the log. */
   isBlank(): boolean {
     return true
   }
@@ -135,7 +135,7 @@ export class VhostSection implements CatalogueSection<VhostEntry> {
     })
   }
 
-  /** Applies the pending entries again. Skips those after `catalogue.applied`, which may not be durable yet. */
+  /** Retries the pending catalogue entries, except those newer than `catalogue.applied`, which may not be durable. */
   #retry(): void {
     const { catalogue } = this.#parts
     const { log } = catalogue.table
@@ -148,7 +148,7 @@ export class VhostSection implements CatalogueSection<VhostEntry> {
     }
   }
 
-  /** Records `/` in the catalogue once it is used, so that it stays here if another group takes over the catalogue. */
+  /** Pins the virtual host `/` to this group once it is used, so that it does not follow a change of the keeper. */
   async #recordDefault(): Promise<void> {
     const { catalogue, log } = this.#parts
     const isFree =

@@ -20,11 +20,11 @@ export const SHARED_PROPERTIES = [
 export interface RecordHeaders {
   readonly key: string | undefined
   readonly headers: ReadonlyMap<string, string>
-  /** Whether the record must also store the original properties, because the headers would lose some. */
+  /** Whether the record must also store the original message properties, because its headers cannot hold them all. */
   readonly needsOrigin: boolean
-  /** Whether the stored original includes the CC and BCC routing keys. No consumer may see the BCC keys. */
+  /** Whether the record also stores the CC and BCC routing keys. BCC keys must never reach a consumer. */
   readonly hasAllKeys?: boolean
-  /** The value of `ROUTED_MARK`. Default: `ROUTED_EVERYWHERE`. */
+  /** The record's `ROUTED_MARK`, which says which feeds must skip it. Default: all of them. */
   readonly mark?: string
   /** Extra system properties for the record, already encoded as in the log. */
   readonly systemProperties?: string

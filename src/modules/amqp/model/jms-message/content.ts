@@ -21,12 +21,12 @@ export interface JmsHead {
   readonly contentType?: string | undefined
   readonly contentEncoding?: string | undefined
   readonly properties: JmsMap
-  /** Set only if the broker has verified it against the sender's login. */
+  /** The sender's user name. Set only if the broker has verified it against the login. */
   readonly userId?: string | undefined
   readonly plain?: PlainHead | undefined
 }
 
-/** The values that non-JMS protocols see instead, for an AMQP 1.0 message that was sent to a RabbitMQ address. */
+/** The header values that non-JMS protocols see for an AMQP 1.0 message that was sent to a RabbitMQ address. */
 export interface PlainHead {
   readonly messageId: string | undefined
   readonly priority: number | undefined
@@ -40,7 +40,7 @@ export type JmsBody =
   | {
       readonly kind: 'text' | 'bytes' | 'object'
       readonly bytes: Buffer
-      /** Set if the bytes could not be decompressed. It overrides `contentEncoding`. */
+      /** The body's compression format, if it could not be decompressed. It overrides `contentEncoding`. */
       readonly encoding?: string
     }
   | { readonly kind: 'map'; readonly entries: JmsMap }

@@ -10,7 +10,7 @@ export interface ExchangeAndKey {
   readonly key: string
 }
 
-/** A temporary topic is an empty queue, which defines its lifetime, plus that queue's name as a key of `amq.direct`. */
+/** The name prefix of temporary topics. Each is a routing key of `amq.direct`, and lives as long as an empty queue. */
 const TEMP_TOPIC = 'jms.temp-topic.'
 const TEMP_QUEUE = 'jms.temp-queue.'
 

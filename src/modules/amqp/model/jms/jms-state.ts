@@ -5,7 +5,7 @@ import type { VhostConnection } from '../types/clients.ts'
 import { ProducerSequences } from './producer-sequences.ts'
 import { TemporaryNames } from './temporary-names.ts'
 
-export const JMS: FormatFeature = { name: 'jms', level: 10 }
+export const JMS_FEATURE: FormatFeature = { name: 'jms', level: 10 }
 
 /** What the clients of all JMS and STOMP gateways share. */
 export class JmsState {

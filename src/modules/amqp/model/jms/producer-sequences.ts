@@ -7,7 +7,7 @@ export const SEQUENCES_KIND = 40
 const PRODUCERS_MAX = 100_000
 const RECENT_MAX = PRODUCERS_MAX / 10
 
-/** The most gaps per producer. Older ones are merged, so a stored send can count as skipped, but never the reverse. */
+/** The most ranges of unstored sequence numbers to keep per producer. Beyond it, the oldest ranges are merged. */
 const GAPS_MAX = 32
 
 /** A range of sequence numbers that were not stored, excluding both ends. */
@@ -21,7 +21,7 @@ export class ProducerSequences {
   /** The sequence numbers to write with the current journal entry. */
   readonly #changed = new Map<string, number>()
   /**
-   * Producers that were recently moved to the end of the eviction order. Moving on each send would double the writes.
+   * Producers whose place in the eviction order was recently refreshed. Refreshing on each send would double writes.
    */
   readonly #recent = new Set<string>()
 
@@ -50,9 +50,7 @@ export class ProducerSequences {
     return this.#gapsOf(producer).some(([after, before]) => after < sequence && sequence < before)
   }
 
-  /**
-   * Records that the sends between two stored ones were not stored. Call it synchronously with the store, like `set`.
-   */
+  /** Records that the sequence numbers between `after` and `before` were not stored. Call it in the storing turn. */
   skip(producer: string, after: number, before: number): void {
     const gaps: Gap[] = [...this.#gapsOf(producer), [after, before]]
     const [first, second] = gaps
@@ -95,7 +93,7 @@ export class ProducerSequences {
   }
 }
 
-/** The key for a producer's gaps. Producer keys end with a digit, so versions without gaps never read this entry. */
+/** The map key for a producer's unstored sequence ranges. It cannot equal a producer key, which ends with a digit. */
 function gapsKeyOf(producer: string): string {
   return `${producer} gaps`
 }

@@ -36,7 +36,7 @@ export class TemporaryNames {
     if (this.#stored.all.size > STEMS_MAX) this.#evict()
   }
 
-  /** Evicts the oldest tenth of the user with the most reservations, so that a flood hurts only its own user. */
+  /** Evicts the oldest tenth of the reservations of the user who has the most, so a flood hurts only that user. */
   #evict(): void {
     const byUser = new Map<string, string[]>()
     let most: string[] = []

@@ -40,16 +40,14 @@ export interface Link {
 }
 
 interface GraphOwner {
-  /**
-   * Called when a binding is added or removed. For a deleted end, it can come late, even after an equal one is added.
-   */
+  /** Called when a binding is added or removed. A deleted queue's or exchange's bindings can be reported late. */
   changed(link: Link, isAdded: boolean): void
   /** Called when background cleanup removes an exchange's last binding. */
   emptied(source: string): void
   inBackground(steps: Steps): void
 }
 
-/** Whether both ends of a binding still exist. A dead binding can stay in memory for a few turns. */
+/** Whether a binding's source and destination still exist. A dead binding can stay in memory for a few turns. */
 function isLive({ destination, source }: Link): boolean {
   return !destination.isDeleted && !source.isDeleted
 }
@@ -109,10 +107,7 @@ export class BindingGraph {
     return liveOf(this.#destinations[kind].get(name)?.links)
   }
 
-  /**
-   * Returns the exchanges bound to a destination, for auto-delete. Undefined if none; empty if `emptied` will report
-   * them.
-   */
+  /** Returns the exchanges bound to a destination. Undefined if none; empty if so many that cleanup is deferred. */
   sourcesOf(kind: DestinationKind, name: string): string[] | undefined {
     const count = sizeOf(this.#destinations[kind].get(name)?.links)
     if (count === 0) return undefined

@@ -6,7 +6,7 @@ import type { ExchangeType, RoutingPass } from './exchange-type.ts'
 import { itemsOf } from './small-set.ts'
 import { fractionOf, hashOf } from './text-hash.ts'
 
-const PROPERTIES = new Map<Value | undefined, keyof MessageProperties>([
+const HASHABLE_PROPERTIES = new Map<Value | undefined, keyof MessageProperties>([
   ['correlation_id', 'correlationId'],
   ['message_id', 'messageId'],
   ['timestamp', 'timestamp'],
@@ -24,8 +24,8 @@ export const HASH_EXCHANGE: ExchangeType = {
       throw invalidRequest('hash-header and hash-property are mutually exclusive')
     if (header !== undefined && typeof header !== 'string')
       throw invalidRequest('hash-header must be a string')
-    if (property !== undefined && !PROPERTIES.has(property))
-      throw invalidRequest(`Unsupported property: ${plain(property)}`)
+    if (property !== undefined && !HASHABLE_PROPERTIES.has(property))
+      throw invalidRequest(`Unsupported property: ${valueText(property)}`)
   },
 
   checkBinding({ key }) {
@@ -34,7 +34,7 @@ export const HASH_EXCHANGE: ExchangeType = {
   },
 
   route(source, walk, table) {
-    const hash = hashOf(plain(hashedValue(walk, table) ?? ''))
+    const hash = hashOf(valueText(hashedValue(walk, table) ?? ''))
     let best: Link | undefined
     let bestScore = 0
     for (const links of source.byKey.values())
@@ -52,10 +52,10 @@ export const HASH_EXCHANGE: ExchangeType = {
 function hashedValue(walk: RoutingPass, table: Table): Value | undefined {
   const header = table['hash-header']
   if (typeof header === 'string') return fieldOf(walk.headers, header)
-  const property = PROPERTIES.get(table['hash-property'])
+  const property = HASHABLE_PROPERTIES.get(table['hash-property'])
   return property ? walk.format.propertiesOf(walk.message)[property] : walk.message.key
 }
 
-function plain(value: Value): string {
+function valueText(value: Value): string {
   return typeof value === 'string' ? value : textOf(value)
 }

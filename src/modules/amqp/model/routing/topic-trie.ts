@@ -8,7 +8,7 @@ export function hasWildcard(key: string): boolean {
 
 class TrieNode {
   readonly word: string
-  /** The pattern that ends here. */
+  /** The binding pattern whose last word is this node. */
   pattern: string | undefined
   /** The last search step that reached this node. */
   step = 0
@@ -22,9 +22,9 @@ class TrieNode {
   child(key: string, at = 0, end = key.length): TrieNode | undefined {
     const { children } = this
     if (children === undefined) return undefined
-    if (children instanceof TrieNode) return children.#is(key, at, end) ? children : undefined
+    if (children instanceof TrieNode) return children.#hasWord(key, at, end) ? children : undefined
     const list = children.get(hashOf(key, at, end))
-    if (list) for (const child of list) if (child.#is(key, at, end)) return child
+    if (list) for (const child of list) if (child.#hasWord(key, at, end)) return child
     return undefined
   }
 
@@ -47,7 +47,7 @@ class TrieNode {
     this.children = undefined
   }
 
-  #is(key: string, at: number, end: number): boolean {
+  #hasWord(key: string, at: number, end: number): boolean {
     return this.word.length === end - at && key.startsWith(this.word, at)
   }
 }
@@ -58,9 +58,9 @@ class TrieNode {
  */
 export class TopicTrie {
   readonly #root = new TrieNode('')
-  #step = 0
-  #reached: TrieNode[] = []
-  #spare: TrieNode[] = []
+  #searchStep = 0
+  #reachedNodes: TrieNode[] = []
+  #spareNodeList: TrieNode[] = []
 
   add(pattern: string): void {
     let node = this.#root
@@ -82,9 +82,9 @@ export class TopicTrie {
 
   /** Starts a search for the patterns that match a key. The caller must exhaust `next`. An empty key has no words. */
   search(key: string): void {
-    this.#step++
-    this.#reach(this.#root)
-    for (let at = key === '' ? 1 : 0; at <= key.length && this.#reached.length > 0; ) {
+    this.#searchStep++
+    this.#markReached(this.#root)
+    for (let at = key === '' ? 1 : 0; at <= key.length && this.#reachedNodes.length > 0; ) {
       const dot = key.indexOf('.', at)
       const end = dot < 0 ? key.length : dot
       this.#advance(key, at, end)
@@ -93,27 +93,27 @@ export class TopicTrie {
   }
 
   next(): string | undefined {
-    for (let node = this.#reached.pop(); node; node = this.#reached.pop())
+    for (let node = this.#reachedNodes.pop(); node; node = this.#reachedNodes.pop())
       if (node.pattern !== undefined) return node.pattern
     return undefined
   }
 
   #advance(key: string, at: number, end: number): void {
-    const before = this.#reached
-    this.#reached = this.#spare
-    this.#spare = before
-    this.#step++
+    const before = this.#reachedNodes
+    this.#reachedNodes = this.#spareNodeList
+    this.#spareNodeList = before
+    this.#searchStep++
     for (let node = before.pop(); node; node = before.pop()) {
-      if (node.word === '#') this.#reach(node)
-      this.#reach(node.child('*'))
-      this.#reach(node.child(key, at, end))
+      if (node.word === '#') this.#markReached(node)
+      this.#markReached(node.child('*'))
+      this.#markReached(node.child(key, at, end))
     }
   }
 
-  #reach(first: TrieNode | undefined): void {
-    for (let node = first; node && node.step !== this.#step; node = node.child('#')) {
-      node.step = this.#step
-      this.#reached.push(node)
+  #markReached(first: TrieNode | undefined): void {
+    for (let node = first; node && node.step !== this.#searchStep; node = node.child('#')) {
+      node.step = this.#searchStep
+      this.#reachedNodes.push(node)
     }
   }
 }

@@ -2,11 +2,9 @@ import { NamePattern } from '../../../../base/name-pattern.ts'
 import type { Policy } from '../types/definitions.ts'
 import { fitsDeadLetterRule } from './jms-rules.ts'
 
-/**
- * The policy keys that can drop messages. Keys such as `overflow` stay, or an operator policy's limit would drop some.
- */
-const LIMITS = /^(message-ttl|expires|max-length.*)$/
-const LIMITS_AND_RULE = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
+/** Matches the policy keys that can drop messages. It omits `overflow`, which can prevent such drops. */
+const LIMIT_KEYS = /^(message-ttl|expires|max-length.*)$/
+const LIMIT_AND_DLQ_KEYS = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
 
 /** Finds the policies that name dead-letter queues, and the policy keys that must not apply to those queues. */
 export class DeadLetterPolicies {
@@ -30,9 +28,9 @@ export class DeadLetterPolicies {
   omittedKeys(policy: Policy, queue: string): RegExp | undefined {
     const rule = deadLetterRuleIn(policy)
     if (rule === undefined) return undefined
-    if (fitsDeadLetterRule(queue, rule)) return LIMITS_AND_RULE
+    if (fitsDeadLetterRule(queue, rule)) return LIMIT_AND_DLQ_KEYS
     if (!this.isDeadLetterTarget(queue, policy.priority) || !matchesAllNames(policy)) return undefined
-    return rule === '' ? LIMITS_AND_RULE : LIMITS
+    return rule === '' ? LIMIT_AND_DLQ_KEYS : LIMIT_KEYS
   }
 }
 

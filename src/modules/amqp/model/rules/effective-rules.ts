@@ -45,7 +45,7 @@ export class EffectiveRules implements QueueRules {
   readonly settings: Table
   readonly #isQuorum: boolean
   readonly #allowsNewRules: boolean
-  /** The priority scheme. JMS queues always store by priority, so that a later policy can reorder their backlog. */
+  /** How the queue handles priorities. JMS queues always store by priority, in case a later policy enables them. */
   readonly #priorityScheme: 'jms' | QueueType
   readonly #priorityMax: number
 

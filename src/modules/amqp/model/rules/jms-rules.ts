@@ -23,7 +23,7 @@ export interface JmsRules {
   readonly dropsExpired: boolean
   /** The dead-letter queue's name, which can contain `{queue}`. Undefined: dead messages are dropped. */
   readonly deadLetterQueue: string | undefined
-  /** If false, the dead-letter queue gets only messages that JMS or STOMP clients rejected, or sent with an expiry. */
+  /** Whether the dead-letter queue gets all dead letters, not only those that JMS or STOMP rejected or gave a TTL. */
   readonly isForAllDeaths: boolean
   /** The most redeliveries of a message. Undefined if `jms-delivery-limit` is not set. */
   readonly returnsMax: number | undefined
@@ -35,10 +35,7 @@ export interface RuleContext {
   readonly allowsNewRules: boolean
   /** Whether the virtual host turns off the default delivery limit of quorum queues. */
   readonly lacksDeliveryLimit?: boolean
-  /**
-   * Whether the queue gets dead letters. It then has no delivery limit, and its own go to the default dead-letter
-   * queue.
-   */
+  /** Whether this is a dead-letter queue. It then has no delivery limit, and dead-letters to the default such queue. */
   readonly isDeadLetterQueue?: boolean
 }
 
@@ -63,7 +60,7 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
 }
 
 function deadLetterRuleOf(name: string, { isDurable }: Declaration): string | undefined {
-  // Non-durable queues share the default, or they would leave ever more dead-letter queues behind.
+  // Non-durable queues use the default dead-letter queue, or each would leave its own behind.
   return name.includes(PLACEHOLDER) && !isDurable ? DEFAULT_DEAD_LETTER_QUEUE : name || undefined
 }
 

@@ -70,11 +70,11 @@ export class PolicyResolver {
     const isNamed = allowsNewRules && this.#deadLetters.isDeadLetterTarget(name)
     if (!isNamed && !fitsDeadLetterRule(name, rules.jms.deadLetterQueue)) return rules
     const ownRule = allowsNewRules ? deadLetterRuleIn(match.applied) : undefined
-    // If the argument names the queue itself, it only marks a broker-created queue, so the policy overrides it.
+    // An argument that names the queue as its own dead-letter queue is only a marker, so a policy overrides it.
     const { [DEAD_LETTER_QUEUE_ARGUMENT]: mark, ...others } = declaration.arguments
     const unmarked =
       ownRule !== undefined && mark === name ? { ...declaration, arguments: others } : declaration
-    // If the policy names a further dead-letter queue, this queue's limits drop nothing and can apply.
+    // A queue whose policy names another dead-letter queue keeps its limits, because they then lose no messages.
     return new EffectiveRules(unmarked, match.applied, { ...context, isDeadLetterQueue: !ownRule })
   }
 

@@ -5,7 +5,7 @@ import { type Check, FLAG, integer, NAME, oneOf, text } from './value-checks.ts'
 
 interface Setting {
   readonly check: Check
-  /** The queue types with this setting. Others refuse the argument, and skip policies with the key. Default: all. */
+  /** The queue types that support this setting. Default: all. A policy with this key skips other types. */
   readonly types?: readonly QueueType[]
   /** `user`: allowed in policies. `operator`: also in operator policies. Default: allowed only as a queue argument. */
   readonly policy?: 'user' | 'operator'
@@ -18,12 +18,12 @@ interface Setting {
 
 /** RabbitMQ's limit for a time to live. */
 export const TEN_YEARS_MS = 315_360_000_000
-const COUNT = integer(0)
-const LOCATOR = oneOf(
+const NON_NEGATIVE_CHECK = integer(0)
+const LOCATOR_CHECK = oneOf(
   ['client-local', 'balanced', 'random', 'least-leaders', 'min-masters'],
   'invalid_queue_locator_arg',
 )
-const UNRESERVED = text(
+const UNRESERVED_NAME_CHECK = text(
   (name) => !/^amq\.|[\r\n]/.test(name) && !JMS_INTERNAL_QUEUE.test(name),
   'invalid_queue_name',
 )
@@ -42,8 +42,8 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       types: ['quorum'],
       policy: 'user',
     },
-    'max-length': { check: COUNT, types: NON_STREAM_TYPES, policy: 'operator' },
-    'max-length-bytes': { check: COUNT, policy: 'operator' },
+    'max-length': { check: NON_NEGATIVE_CHECK, types: NON_STREAM_TYPES, policy: 'operator' },
+    'max-length-bytes': { check: NON_NEGATIVE_CHECK, policy: 'operator' },
     'max-priority': { check: integer(0, 255, 'max_value_exceeded'), types: ['classic'] },
     overflow: {
       check: oneOf(['drop-head', 'reject-publish', 'reject-publish-dlx'], 'invalid_overflow'),
@@ -58,7 +58,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       types: ['stream'],
       policy: 'user',
     },
-    'consumer-timeout': { check: COUNT, policy: 'user', isLoose: true },
+    'consumer-timeout': { check: NON_NEGATIVE_CHECK, policy: 'user', isLoose: true },
     jms: {
       check: oneOf(['queue', 'temporary', 'subscription', 'shared'], 'invalid_jms_kind'),
       types: NON_STREAM_TYPES,
@@ -66,7 +66,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     },
     'jms-interest': { check: () => undefined, types: ['classic'], isLoose: true },
     'jms-dead-letter-queue': {
-      check: (value) => NAME(value) ?? UNRESERVED(value) ?? NOT_BARE_PLACEHOLDER(value),
+      check: (value) => NAME(value) ?? UNRESERVED_NAME_CHECK(value) ?? NOT_BARE_PLACEHOLDER(value),
       types: NON_STREAM_TYPES,
       policy: 'user',
       isLoose: true,
@@ -86,10 +86,20 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       isInert: true,
     },
     'queue-version': { check: integer(1, 2), types: ['classic'], policy: 'operator', isInert: true },
-    'queue-master-locator': { check: LOCATOR, types: ['classic'], policy: 'user', isInert: true },
-    'queue-leader-locator': { check: LOCATOR, policy: 'user', isInert: true },
-    'max-in-memory-length': { check: COUNT, types: ['quorum'], policy: 'operator', isInert: true },
-    'max-in-memory-bytes': { check: COUNT, types: ['quorum'], policy: 'operator', isInert: true },
+    'queue-master-locator': { check: LOCATOR_CHECK, types: ['classic'], policy: 'user', isInert: true },
+    'queue-leader-locator': { check: LOCATOR_CHECK, policy: 'user', isInert: true },
+    'max-in-memory-length': {
+      check: NON_NEGATIVE_CHECK,
+      types: ['quorum'],
+      policy: 'operator',
+      isInert: true,
+    },
+    'max-in-memory-bytes': {
+      check: NON_NEGATIVE_CHECK,
+      types: ['quorum'],
+      policy: 'operator',
+      isInert: true,
+    },
     'quorum-initial-group-size': { check: integer(1), types: ['quorum'], isInert: true },
     'target-group-size': {
       isPolicyOnly: true,
@@ -99,8 +109,13 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       isInert: true,
     },
     'initial-cluster-size': { check: integer(1), types: ['stream'], policy: 'user', isInert: true },
-    'stream-max-segment-size-bytes': { check: COUNT, types: ['stream'], policy: 'user', isInert: true },
-    'stream-filter-size-bytes': { check: COUNT, policy: 'user', isLoose: true, isInert: true },
+    'stream-max-segment-size-bytes': {
+      check: NON_NEGATIVE_CHECK,
+      types: ['stream'],
+      policy: 'user',
+      isInert: true,
+    },
+    'stream-filter-size-bytes': { check: NON_NEGATIVE_CHECK, policy: 'user', isLoose: true, isInert: true },
   }),
 )
 

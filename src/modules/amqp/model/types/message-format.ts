@@ -12,14 +12,14 @@ export interface MessageProperties {
   contentType?: string
   contentEncoding?: string
   headers?: Table
-  /** 2 means persistent. */
+  /** The AMQP delivery mode. 2 means persistent. */
   deliveryMode?: number
   priority?: number
   correlationId?: string
   replyTo?: string
   expiration?: string
   messageId?: string
-  /** Seconds since 1970. */
+  /** The message's timestamp, in seconds since 1970. */
   timestamp?: number
   type?: string
   userId?: string
@@ -55,5 +55,5 @@ export interface MessageFormat {
   deadLetterHead(death: Death, message: QueueMessage): Buffer
 }
 
-/** The part of a format that is needed if its messages are converted before they reach an exchange. */
+/** The methods that a message format needs if its messages are converted before they are routed. */
 export type HeadFormat = Pick<MessageFormat, 'id' | 'propertiesOf' | 'setProperties'>

@@ -9,7 +9,7 @@ export const REFUSED = 2
 /** Publish outcome flag: the message went to a quorum queue, so its confirm must wait for a sync. */
 export const NEEDS_SYNC = 4
 
-/** The outcome bits from here on are durability demands (`QueueEngine.demand`) from a topic's settings. */
+/** The bit position in a publish outcome at which the topics' replication and sync requirements begin. */
 export const DEMAND_SHIFT = 3
 
 /** Returns what a confirm must wait for. @param outcome the ORed flags of all messages in the confirm */

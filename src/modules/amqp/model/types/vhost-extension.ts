@@ -6,7 +6,7 @@ import type { Actor, ConsumerOptions } from './clients.ts'
 import type { Binding, ExchangeDefinition } from './definitions.ts'
 import type { Table } from './table.ts'
 
-/** The room for a record's fixed fields and keys, and the growth of properties stored as text and as Base64. */
+/** The allowance for a record's fixed fields and keys. `HEAD_FACTOR` covers properties stored as text and Base64. */
 const OVERHEAD_BYTES = 2048
 const HEAD_FACTOR = 4
 
@@ -26,10 +26,7 @@ export interface Route {
   readonly hasPublisher: boolean
   /** For a delayed message that is now due: whether its publisher was allowed to write to its topic. */
   readonly wasPermitted: boolean
-  /**
-   * Whether the extension holds the message for its `delayMs`. It then has no queues; other destinations are only
-   * checked.
-   */
+  /** Whether the message waits for its `delayMs`. It then goes to no queue yet; other destinations are only checked. */
   readonly isDelayed: boolean
   /**
    * Whether writes to topics and streams must be crash-atomic with the rest of the journal entry. That stores the body
@@ -38,7 +35,7 @@ export interface Route {
   readonly isAtomic: boolean
   readonly queues: readonly Queue[]
   readonly streams: readonly Queue[]
-  /** The exchanges at which the extension has decided to store the message. */
+  /** The exchanges at which the `VhostExtension` also takes the message, for a topic, a delay or MQTT sessions. */
   readonly claims: readonly ExchangeDefinition[]
   /** The publish outcome flags (`outcome.ts`). `VhostExtension.store` can add some. */
   outcome: number
@@ -56,9 +53,9 @@ export interface VhostExtension {
   /** Stores the message. Called after `check` and before the queues get it, so that they can share the stored body. */
   store(route: Route): void
   readonly mark: Savepoint
-  /** Undoes each `store` of an atomic or delayed route since this savepoint, after a later destination has failed. */
+  /** Undoes the stores of atomic or delayed messages since a savepoint. Called if a later destination fails. */
   rollBackTo(mark: Savepoint): void
-  /** Called after the queues have got the message. */
+  /** Delivers the message to MQTT sessions. Called after the queues have got it. */
   deliver(route: Route): void
   /** Loads what `checkBinding` needs to know about other brokers. It never rejects. */
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined
@@ -88,7 +85,7 @@ export interface ScheduledJob {
 }
 
 export interface Jobs {
-  /** Yields the jobs sent before the call. A job that is stored again meanwhile can appear twice. */
+  /** Yields the delayed sends made before this call. One whose timer is rewritten meanwhile can appear twice. */
   all(): AsyncIterable<ScheduledJob>
   find(ticket: number): Promise<ScheduledJob | undefined>
   /**
@@ -97,7 +94,7 @@ export interface Jobs {
   cancel(job: ScheduledJob, user: string): boolean
 }
 
-/** Implements streams. Each also has an empty queue in the queue engine, which reports its deletion. */
+/** Implements stream queues. Each stream also has an empty placeholder queue in the queue engine. */
 export interface Streams {
   /**
    * Called for a new stream, which is deleted again if this throws, and after a policy change.

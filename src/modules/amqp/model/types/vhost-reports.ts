@@ -52,7 +52,7 @@ export type QueueAmounts = {
 export type QueueFigures = QueueAmounts & {
   readonly vhost: string
   readonly queue: string
-  /** `delay`: messages expire into other queues. `recovered`: it keeps messages whose own queue was lost. */
+  /** The queue's use. `delay`: its messages expire into other queues. `recovered`: it has a lost queue's messages. */
   readonly purpose: 'plain' | 'delay' | 'recovered'
 }
 

@@ -18,7 +18,7 @@ import {
 } from './shape.ts'
 import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from './type-codes.ts'
 
-/** `ActiveMQ` in ASCII. */
+/** The magic number in the OpenWire handshake: `ActiveMQ` in ASCII. */
 export const MAGIC = 0x4163_7469_7665_4d51n
 
 export const ACK_TYPES = {

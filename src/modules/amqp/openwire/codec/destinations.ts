@@ -13,7 +13,7 @@ export function readDestinations(reader: Reader): readonly Destination[] {
   return [...new Set(names)].filter(Boolean).map((name) => destinationOf(kind, name))
 }
 
-/** Skips a destination, and checks that it has a name. A Java client would close its connection otherwise. */
+/** Skips a destination, and checks that it has a name, because a Java client disconnects at a nameless one. */
 export function skipDestination(reader: Reader): void {
   if (!readKind(reader)) return
   if (!reader.flag() || reader.skip(reader.uint16()) === reader.at)

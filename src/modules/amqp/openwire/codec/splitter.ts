@@ -12,7 +12,7 @@ const COMMAND_BYTES_MAX = 128 * 1024
  * connection were closed instead, a client with failover would repeat the send forever.
  */
 export class Splitter extends FrameSplitter {
-  /** Positioned at the type byte of the current frame. */
+  /** A reader for the current frame, positioned at its type byte. */
   readonly reader: Reader = new Reader()
   /** The size limit of a message body. 0 before the login. */
   bodyBytesMax = 0

@@ -17,7 +17,7 @@ const VERDICTS: Readonly<Record<number, Verdict>> = {
   [ACK_TYPES.consumed]: 'consumed',
   [ACK_TYPES.individual]: 'consumed',
   [ACK_TYPES.unmatched]: 'consumed',
-  // Requeue it, and let the queue expire it.
+  // Requeue a message that the client reports as expired, so that the queue's own expiry handles it.
   [ACK_TYPES.expired]: 'returned',
 }
 
@@ -57,7 +57,7 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
 }
 
 function verdictOf(kind: number, held: UnackedMessages | undefined, tag: number): Verdict | undefined {
-  // Reject after the redelivery limit. A client whose clock is ahead would get the message back until it expires here.
+  // Reject a message that is repeatedly acked as expired, or a client with a fast clock would keep getting it.
   const isEarly = kind === ACK_TYPES.expired && (held?.returnCountOf(tag) ?? 0) >= JMS_RETURNS_MAX
   return isEarly ? 'rejected' : VERDICTS[kind]
 }
@@ -73,9 +73,7 @@ function ownTag(tag: number | undefined, latest: number): number {
   return tag !== undefined && tag > 0 && tag <= latest ? tag : 0
 }
 
-/**
- * Settles a range of tags. Refuses one with more messages than the ack counts, as after reordering. @returns the count
- */
+/** Settles a range of tags, and returns how many. Refuses a range with more messages than the ack declares. */
 function settleRange(
   client: ClientState['client'],
   { count, first, held, last }: { held: UnackedMessages; first: number; last: number; count: number },

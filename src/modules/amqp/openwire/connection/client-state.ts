@@ -34,7 +34,7 @@ export class ClientState {
   closeConsumers(scope: Scope, last?: number): void {
     for (const stop of this.advisories.remove(scope)) stop()
     const consumers = this.consumers.remove(scope)
-    // An id from before a failover says nothing about this connection's messages.
+    // Ignore a tag above the latest one here, because it comes from the connection before a failover.
     const isOfConsumer = consumers.length === 1 && (last ?? 0) <= this.client.dispatch.tag
     for (const consumer of consumers) consumer.close(last === undefined ? undefined : { last, isOfConsumer })
   }

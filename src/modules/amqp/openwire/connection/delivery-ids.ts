@@ -16,14 +16,14 @@ export class DeliveryIds {
   /** The producer id in message ids that the broker generates. */
   readonly producerId: ValueOf<typeof PRODUCER_ID>
   readonly encodedProducerId: Buffer
-  readonly #high: number
-  readonly #low: number
+  readonly #baseHighBits: number
+  readonly #baseLowBits: number
 
   constructor(random: Random) {
-    this.#high = 1 + (random.u32() >>> 2)
-    this.#low = random.u32()
+    this.#baseHighBits = 1 + (random.u32() >>> 2)
+    this.#baseLowBits = random.u32()
     this.producerId = {
-      connection: `ID:${this.#high.toString(36)}-${this.#low.toString(36)}`,
+      connection: `ID:${this.#baseHighBits.toString(36)}-${this.#baseLowBits.toString(36)}`,
       session: 1,
       value: 1,
     }
@@ -33,8 +33,8 @@ export class DeliveryIds {
   }
 
   write(writer: Writer, tag: number): void {
-    const low = this.#low + tag
-    writer.int(this.#high + Math.floor(low / TWO_POW_32)).int(low >>> 0)
+    const low = this.#baseLowBits + tag
+    writer.int(this.#baseHighBits + Math.floor(low / TWO_POW_32)).int(low >>> 0)
   }
 
   /** Reads a message id and returns its delivery tag, or undefined for null. */
@@ -43,13 +43,13 @@ export class DeliveryIds {
     if (reader.version >= TEXT_VIEW_VERSION) reader.skipString()
     skipProducerId(reader)
     reader.skip(8)
-    return (reader.int() - this.#high) * TWO_POW_32 + ((reader.int() >>> 0) - this.#low)
+    return (reader.int() - this.#baseHighBits) * TWO_POW_32 + ((reader.int() >>> 0) - this.#baseLowBits)
   }
 
   /** Returns the last tag that the application saw, if known. @param sequence -1 (or 0 in older clients) means none */
   lastSeen(sequence: bigint | undefined): number | undefined {
     if (sequence === -1n || sequence === 0n) return 0
     if (sequence === undefined || sequence < 0n) return undefined
-    return Number(sequence - (BigInt(this.#high) << 32n)) - this.#low
+    return Number(sequence - (BigInt(this.#baseHighBits) << 32n)) - this.#baseLowBits
   }
 }

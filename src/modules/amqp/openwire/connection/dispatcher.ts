@@ -35,7 +35,7 @@ interface Formats {
 }
 
 const reader = new Reader()
-/** A shared buffer for a frame without its message body. */
+/** A reused writer for the part of a dispatch frame that is not the message body. */
 const writer = new Writer()
 
 /** Writes `MESSAGE_DISPATCH` from the bytes of a stored head. */

@@ -62,7 +62,7 @@ const HANDLERS: ReadonlyMap<number, Handler<Reader>> = new Map([
     client.confirm(token, true)
   }),
   withConfirm(REMOVE_INFO, remove),
-  // A client repeats this command if it fails over during the login.
+  // A client repeats `ConnectionInfo` if it fails over during the login.
   withConfirm(CONNECTION_INFO, ({ client }, { connectionId }) => {
     if (connectionId?.connection !== client.greeting.connectionId)
       throw new Refusal('unsupported', 'a socket can have only one connection')

@@ -4,7 +4,7 @@ import { encodeMap, PrimitiveDecoder } from '../codec/primitives.ts'
 import { malformed, Reader, VERSION_MAX } from '../codec/reader.ts'
 import { frameOf } from '../codec/shape.ts'
 
-/** ActiveMQ's default inactivity timeout and initial delay. The lower value of both sides applies. */
+/** ActiveMQ's default inactivity timeout. The lower of the client's and the broker's value applies. */
 const SILENT_MS_MAX = 30_000
 const DELAY_MS_MAX = 10_000
 
@@ -38,7 +38,7 @@ export function negotiateWireFormat(type: number, reader: Reader): WireFormat {
   }
 }
 
-/** Encodes the broker's handshake. Options need both sides, so it forces the loose encoding without a cache. */
+/** Encodes the broker's `WireFormatInfo`, which turns off tight encoding and caching for both sides. */
 export function brokerHandshakeFor({ version }: WireFormat): Buffer {
   const options = new Map<string, JmsValue>([
     ['TightEncodingEnabled', false],

@@ -25,7 +25,7 @@ import { checkHead } from './head-check.ts'
 import { readTransactionId } from './transactions.ts'
 
 const PROPERTIES_BYTES_MAX = 64 * 1024
-const SCHEDULED = 'AMQ_SCHEDULED_'
+const SCHEDULER_PREFIX = 'AMQ_SCHEDULED_'
 
 /** Turns `MESSAGE` into a stored head and a body, without decoding it into objects. */
 export class IncomingMessage implements SendRequest {
@@ -98,7 +98,7 @@ export class IncomingMessage implements SendRequest {
         'invalid',
         `the properties of a message have ${bytes} bytes, but the limit is ${PROPERTIES_BYTES_MAX}`,
       )
-    const isDelayed = bytes > 0 && hasNameWithPrefix(reader.set(buffer, at, at + bytes), SCHEDULED)
+    const isDelayed = bytes > 0 && hasNameWithPrefix(reader.set(buffer, at, at + bytes), SCHEDULER_PREFIX)
     if (isDelayed || original) {
       const properties =
         bytes > 0

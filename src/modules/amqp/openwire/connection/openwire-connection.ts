@@ -51,7 +51,7 @@ export class OpenWireConnection extends JmsConnection<ReplyToken> {
     return true
   }
 
-  /** Sends no error for `unavailable`, because failover hides a lost socket from the application, but not an error. */
+  /** Sends the closing error, except for `unavailable`: a client fails over silently only if it gets no error. */
   protected sendEnd(refusal: Refusal): void {
     if (refusal.reason !== 'unavailable') this.#replies?.answer(undefined, refusal)
   }

@@ -16,7 +16,7 @@ import { readTransactionId, type Transactions } from './transactions.ts'
 
 /** The overhead per message that a client counts in its producer window, besides body and properties. */
 const MESSAGE_BYTES = 1024
-const REMEMBERED_BYTES_MAX = 128
+const CACHED_NAME_BYTES_MAX = 128
 
 interface Producer {
   readonly id: ValueOf<typeof PRODUCER_ID>
@@ -145,7 +145,7 @@ function destinationsOf(producer: Producer, reader: Reader): readonly Destinatio
   if (bytes === producer.encoded.length && equalsAscii(buffer, at, producer.encoded))
     return producer.destinations
   const destinations = readDestinations(reader.set(buffer, at, end))
-  if (bytes <= REMEMBERED_BYTES_MAX) {
+  if (bytes <= CACHED_NAME_BYTES_MAX) {
     producer.destinations = destinations
     producer.encoded = buffer.toString('latin1', at, reader.at)
   }

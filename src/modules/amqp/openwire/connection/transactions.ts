@@ -51,7 +51,7 @@ export class Transactions {
     const producers = new Set(transaction.sendings.map(({ producer }) => producer))
     this.#open.delete(id)
     this.#client.commit(transaction, token)
-    // A client never replays a transaction after sending its commit, and these producers may already be closed.
+    // Drop the closed producers' deduplication state, because a client never replays after sending its commit.
     for (const producer of producers) if (producer) this.#client.forgetProducer(producer)
   }
 

@@ -20,7 +20,7 @@ const HEADERS_MAX = 1000
  * After `next()` has returned true, the fields have a frame until the next call. Its body is a range of `buffer`.
  */
 export class StompReader extends FrameSplitter {
-  /** Starts as 1.0, because CONNECT has no header escapes in any version. */
+  /** The STOMP version for parsing. It starts as 1.0, because CONNECT has no header escapes in any version. */
   version: Version = '1.0'
   headBytesMax = PRE_LOGIN_BYTES_MAX
   bodyBytesMax = PRE_LOGIN_BYTES_MAX

@@ -17,7 +17,7 @@ export class AckIds<Holder> {
   readonly #peer: PeerConnection
   readonly #byId = new Map<string, Entry<Holder>>()
   readonly #byTag = new Map<number, Entry<Holder>>()
-  /** Entries with a per-delivery ack id, by message id, because many applications acknowledge with that instead. */
+  /** Entries with a per-delivery ack id, by message id, because many applications ack with the message id instead. */
   readonly #byMessage = new MultiMap<string, Entry<Holder>>()
 
   constructor(peer: PeerConnection) {

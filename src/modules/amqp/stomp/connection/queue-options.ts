@@ -2,7 +2,7 @@ import type { QueueOptions } from '../../jms/model/requests.ts'
 import type { Value } from '../../model/types/table.ts'
 import { flagOf, type Headers, integerOf } from '../codec/headers.ts'
 
-/** The headers that RabbitMQ turns into queue arguments. Adding others would conflict with AMQP declarations. */
+/** The STOMP headers that become queue arguments: exactly RabbitMQ's, so that AMQP declarations still match. */
 export const QUEUE_HEADERS: ReadonlyMap<string, 'integer' | 'text'> = new Map([
   ['x-dead-letter-exchange', 'text'],
   ['x-dead-letter-routing-key', 'text'],

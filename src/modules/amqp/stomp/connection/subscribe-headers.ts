@@ -68,8 +68,8 @@ export function ignoredHeadersIn(headers: Headers, { destinations }: SubscribeRe
   })
 }
 
-/** Returns the durable subscription that an UNSUBSCRIBE deletes. */
-export function removedBy(
+/** Returns the name of the durable subscription that an UNSUBSCRIBE frame deletes. */
+export function subscriptionToDelete(
   headers: Headers,
   active: SubscribeRequest | undefined,
 ): SubscriptionName | undefined {

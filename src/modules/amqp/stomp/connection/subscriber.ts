@@ -32,14 +32,14 @@ export class Subscriber implements ConsumerSink {
   readonly consumer: JmsConsumer
   isOpen = false
   readonly #owner: Owner
-  readonly #line: string
+  readonly #subscriptionHeader: string
   #isStarted = false
 
-  /** Delivers only after the receipt, because clients take the next frame to be the receipt. */
+  /** Starts delivering only after the SUBSCRIBE receipt, because clients assume that the next frame is the receipt. */
   constructor(owner: Owner, order: SubscribeRequest, receipt: string | undefined) {
     this.order = order
     this.#owner = owner
-    this.#line = lineOf('subscription', order.tag)
+    this.#subscriptionHeader = lineOf('subscription', order.tag)
     this.consumer = owner.client.consume(order, this)
     this.isOpen = true
     owner.client.confirm(receipt)
@@ -70,7 +70,7 @@ export class Subscriber implements ConsumerSink {
         own,
         original ? [original] : originalDestinationsIn((head ?? format.headOf(message)).properties),
       )
-    let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
+    let lines = `${this.#subscriptionHeader}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
     if (message.format === DEFAULT_FORMAT) lines += lineOf(AMQP_ID, head?.messageId)
     if (body.kind !== 'text' || bytes.includes(0)) lines += `content-length:${bytes.length}\n`
@@ -124,7 +124,7 @@ export class Subscriber implements ConsumerSink {
     this.close()
     this.#owner.writer.write(
       'MESSAGE',
-      `${this.#line}${lineOf('destination', this.order.address)}message-id:0\nbrowser:end\n`,
+      `${this.#subscriptionHeader}${lineOf('destination', this.order.address)}message-id:0\nbrowser:end\n`,
     )
   }
 }

@@ -7,7 +7,12 @@ import { type Headers, required } from '../codec/headers.ts'
 import { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
 import { type Client, entryBytes } from './parts.ts'
-import { ignoredHeadersIn, readSubscribe, removedBy, type SubscribeRequest } from './subscribe-headers.ts'
+import {
+  ignoredHeadersIn,
+  readSubscribe,
+  type SubscribeRequest,
+  subscriptionToDelete,
+} from './subscribe-headers.ts'
 import { Subscriber } from './subscriber.ts'
 
 /** The subscriptions of a connection, and their acknowledgements. */
@@ -29,7 +34,7 @@ export class Subscribers {
     this.ackIds = new AckIds(client.peer)
   }
 
-  /** @returns a promise if the subscription opens later */
+  /** Handles a SUBSCRIBE frame. @returns a promise if the subscription opens later */
   subscribe(headers: Headers, receipt: string | undefined): Promise<void> | undefined {
     const order = readSubscribe(
       headers,
@@ -54,7 +59,7 @@ export class Subscribers {
 
   unsubscribe(headers: Headers): void {
     const id = headers.get('id') ?? this.#idAt(required(headers, 'destination'))
-    const removed = removedBy(headers, this.#byId.get(id)?.order)
+    const removed = subscriptionToDelete(headers, this.#byId.get(id)?.order)
     this.#close(id)
     if (!removed) return
     this.client.subscriptions.delete(removed)

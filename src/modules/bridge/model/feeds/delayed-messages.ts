@@ -43,9 +43,7 @@ export class DelayedMessages {
   readonly sends: DelayedSends
   readonly #access: TopicAccess
   readonly #feeds: Feeds
-  /**
-   * The private topics with a feed, by exchange. The default exchange object is shared, so its key is the virtual host.
-   */
+  /** The private topic of each delayed exchange. For the default exchange, the key is its virtual host. */
   readonly #topics = new WeakMap<ExchangeDefinition | VirtualHost, Topic>()
   readonly #untrimmed = new Set<Topic>()
 
@@ -76,7 +74,7 @@ export class DelayedMessages {
   }
 
   storeSend({ host, message }: Route, mayReachTopic: boolean): void {
-    // The write need not be atomic, because the ticket ties the timer to the journal entry.
+    // The timer needs no atomic write: if its journal entry is lost, its ticket shows that it is uncommitted.
     this.#storeTimer(
       this.#open(host),
       this.sends.wrap(message, mayReachTopic),

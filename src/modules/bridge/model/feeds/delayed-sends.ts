@@ -8,7 +8,7 @@ import type { VirtualHost } from '../../../amqp/model/virtual-host.ts'
 import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
 import { SendTickets } from './send-tickets.ts'
 
-/** Extra data of a delayed send. It is stored as JSON in the first element of `moreKeys`. */
+/** The ticket, sender and topic permission of a delayed send, stored as JSON in the first element of `moreKeys`. */
 type SendMetadata = [ticket: number, origin: string, mayReachTopic: boolean]
 
 /** The estimated size of a cancellation entry, for the memory budget. */
@@ -18,7 +18,7 @@ const CANCELLED_BYTES = 160
 export class DelayedSends {
   readonly tickets: SendTickets
   readonly #parts: BridgeParts
-  /** The cancelled sends, by topic and ticket. The timer still fires, and then removes the entry. */
+  /** The cancelled delayed sends, by topic and ticket. An entry is removed when its timer fires. */
   readonly #cancelled: JournaledMap<true>
 
   constructor(parts: BridgeParts) {
@@ -51,7 +51,7 @@ export class DelayedSends {
     if (this.#parts.engine.isServing) for (const key of this.cancelledIn(topic)) this.#cancelled.delete(key)
   }
 
-  /** Reverses `wrap`. */
+  /** Splits a timer's message into the original message and the metadata that `wrap` has added. */
   unwrap(wrapped: QueueMessage): { message: QueueMessage; ticket: number; mayReachTopic: boolean } {
     const [note = '', ...moreKeys] = wrapped.moreKeys
     const [ticket, origin, mayReachTopic]: SendMetadata = JSON.parse(note)
@@ -62,7 +62,7 @@ export class DelayedSends {
     }
   }
 
-  /** Adds a ticket to a message for its timer, which must be stored next. */
+  /** Adds a new ticket (the id of a delayed send) to a message. The caller must store its timer next. */
   wrap(message: QueueMessage, mayReachTopic: boolean): QueueMessage {
     const note: SendMetadata = [this.tickets.issue(), message.origin, mayReachTopic]
     const moreKeys = [JSON.stringify(note), ...message.moreKeys]

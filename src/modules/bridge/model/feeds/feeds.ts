@@ -30,7 +30,7 @@ export class Feeds {
   readonly #access: TopicAccess
   /** The read positions by topic id and queue id. A queue without one is read from its start. */
   readonly #positions: JournaledMap<number>
-  readonly #open = new Map<string, Feed>()
+  readonly #feedsByTopic = new Map<string, Feed>()
 
   constructor(access: TopicAccess) {
     this.#access = access
@@ -55,9 +55,9 @@ export class Feeds {
 
   /** Starts reading a topic. Call it again when the topic has got more queues. */
   open(topic: Topic, publish: Publish): void {
-    const feed = this.#open.get(topic.name) ?? { topic, publish, tails: [] }
-    this.#open.set(topic.name, feed)
-    this.#extend(feed)
+    const feed = this.#feedsByTopic.get(topic.name) ?? { topic, publish, tails: [] }
+    this.#feedsByTopic.set(topic.name, feed)
+    this.#tailNewQueues(feed)
   }
 
   /**
@@ -74,9 +74,9 @@ export class Feeds {
 
   /** Stops a feed, and deletes its read positions. */
   close(name: string): void {
-    const feed = this.#open.get(name)
+    const feed = this.#feedsByTopic.get(name)
     if (!feed) return
-    this.#open.delete(name)
+    this.#feedsByTopic.delete(name)
     for (const [queueId, tail] of feed.tails.entries()) {
       tail.stop()
       if (this.#access.parts.engine.isServing) this.#positions.delete(keyOf(feed.topic, queueId))
@@ -85,19 +85,19 @@ export class Feeds {
 
   /** Deletes the positions of feeds that ended while the queue engine was inactive. Called after a takeover. */
   dropUnused(): void {
-    const used = new Set(Array.from(this.#open.values(), ({ topic }) => idOf(topic)))
+    const used = new Set(Array.from(this.#feedsByTopic.values(), ({ topic }) => idOf(topic)))
     for (const key of this.#positions.all.keys())
       if (!used.has(key.slice(0, key.indexOf(' ')))) this.#positions.delete(key)
   }
 
   reset(): void {
-    for (const name of this.#open.keys()) this.close(name)
+    for (const name of this.#feedsByTopic.keys()) this.close(name)
   }
 
-  #extend(feed: Feed): void {
+  #tailNewQueues(feed: Feed): void {
     const { log, scope, store } = this.#access.parts
     const { publish, tails, topic } = feed
-    if (this.#open.get(topic.name) !== feed) return
+    if (this.#feedsByTopic.get(topic.name) !== feed) return
     try {
       for (let queueId = tails.length; queueId < queueCountOf(topic); queueId++) {
         const key = keyOf(topic, queueId)
@@ -115,7 +115,7 @@ export class Feeds {
         { topic: topic.name, error: messageOf(error) },
         'could not open a topic for its bindings; retrying',
       )
-      scope.after(RETRY_MS, () => this.#extend(feed))
+      scope.after(RETRY_MS, () => this.#tailNewQueues(feed))
     }
   }
 }

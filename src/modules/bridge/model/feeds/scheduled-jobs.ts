@@ -44,7 +44,7 @@ export class ScheduledJobs implements Jobs {
 
   cancel({ dueMs, ticket }: ScheduledJob, user: string): boolean {
     const { host, memory } = this.#broker
-    // Too late: only the job's release removes a cancellation, and that may have happened already.
+    // Do not cancel a due job: it may have been released already, and the cancellation would never be removed.
     if (dueMs <= host.clock.nowMs()) return false
     this.#delays.sends.cancel(this.#topic, ticket, (bytes) => memory.admit('definitions', bytes, { user }))
     return true

@@ -4,9 +4,7 @@ import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
 
 const LAST = 'last'
 
-/**
- * The most gaps to remember. Each takeover or run of failed transactions adds one. Forgotten gaps count as committed.
- */
+/** The most ranges of uncommitted tickets to remember. Tickets in a forgotten range count as committed. */
 const GAPS_MAX = 256
 
 /**
@@ -16,7 +14,7 @@ const GAPS_MAX = 256
  */
 export class SendTickets {
   readonly #parts: BridgeParts
-  /** The last ticket under `LAST`, and each gap as a pair: the ticket after it maps to the ticket before it. */
+  /** The last issued ticket, under the key `LAST`, and each range of uncommitted tickets, as end => start. */
   readonly #stored: JournaledMap<number>
   #hasIssued = false
 
@@ -40,13 +38,13 @@ export class SendTickets {
   #endGap(ticket: number): void {
     const stored = this.#stored
     const ends = [...stored.all.keys()].filter((key) => key !== LAST).map(Number)
-    // Consecutive failed transactions share one gap.
+    // Extend an existing range of uncommitted tickets, so that consecutive failed transactions share one.
     const extended = ends.find((end) => end > this.last)
     if (extended !== undefined || ends.length >= GAPS_MAX) stored.delete(String(extended ?? lowestOf(ends)))
     stored.set(String(ticket), this.last)
   }
 
-  /** Voids the tickets issued since `last` had this value. Call it synchronously with issuing them. */
+  /** Marks the tickets issued after `last` as uncommitted. Call it in the turn that has issued them. */
   rollBackTo(last: number): void {
     if (last === this.last) return
     this.#stored.set(LAST, last)

@@ -54,7 +54,7 @@ export class TopicExchange implements FeedConsumer {
     } else this.#access.parts.engine.checkPublish(recordBytesMax(route.plain))
   }
 
-  /** Stores the message in its topic, if any. @returns the durability demand bit, as `RecordWriter.write` does */
+  /** Stores the message in its topic, if any. @returns the bit for the topic's durability requirement, or 0 */
   store(route: Route): number {
     const topic = this.topicFor(route)
     return topic ? this.#access.writer.writeByKey(topic, route.plain, route.isAtomic, this.#access.mark) : 0
@@ -131,7 +131,7 @@ export class TopicExchange implements FeedConsumer {
     if (count > 0) this.#bindingCounts.set(name, count)
     else this.#bindingCounts.delete(name)
     if (!this.#access.parts.engine.isServing) return
-    // Keep the binding barred if the client has already created the queue and the binding again.
+    // Keep a removed binding barred from its topic if the client has already created it again.
     if (
       !isAdded &&
       this.#barredBindings.all.size > 0 &&

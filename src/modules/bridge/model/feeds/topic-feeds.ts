@@ -8,7 +8,7 @@ import type { Feeds } from './feeds.ts'
 /** A receiver of the messages that feeds read from topics: the `amq.topic` bindings, or the MQTT sessions. */
 export interface FeedConsumer {
   subscribesTo(topic: string): boolean
-  /** Gets a topic's message. @param isOriginal true if restored as published at another group, false if converted */
+  /** Receives a topic's message. @param isOriginal whether it was restored to its published form, not converted */
   onTopicMessage(message: QueueMessage, topic: string, isOriginal: boolean): void
 }
 
@@ -65,7 +65,7 @@ export class TopicFeeds {
     const isOriginal = mark !== undefined
     const message = isOriginal ? reader.originalOf(record) : reader.convert(record, TOPIC_EXCHANGE, name)
     this.#feeds.admit(message, isLocal ? record : undefined)
-    // Check only once: if a later consumer were refused, the retry would repeat the record for the earlier ones.
+    // Check for room once for all consumers, or a retry after a refusal would give earlier ones a duplicate.
     parts.engine.withSingleCheck(0, () => {
       for (const audience of this.consumers)
         if (audience.subscribesTo(name)) audience.onTopicMessage(message, name, isOriginal)

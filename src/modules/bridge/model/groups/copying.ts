@@ -2,7 +2,7 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 
-/** How long the source group keeps a long poll open. `CALL_TIMEOUT_MS` limits the wait for any call's result. */
+/** How long the source broker group keeps a long poll for new records open. */
 export const LONG_POLL_MS = 3000
 export const CALL_TIMEOUT_MS = 8000
 

@@ -18,7 +18,7 @@ const CLOCK_READINGS = 3
 export class FeedLink {
   readonly #parts: GroupParts
   readonly #group: string
-  /** The topics to copy, and whether the running poll includes each. A response applies only to included topics. */
+  /** The topics to copy, each with whether the running poll includes it. A response applies only to those. */
   readonly #topics = new Map<string, boolean>()
   readonly #slices: WorkSlices
   /** A lower bound for how far the source group's clock is ahead of `QueueEngine.nowMs`. */

@@ -18,7 +18,7 @@ import { readWaitMs } from '../topics/topic-tail.ts'
 import { LONG_POLL_MS, makeDurable } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
 
-/** A poll response ends with the read that takes it past this size. */
+/** The size limit of a poll response. The last read may exceed it. */
 const BATCH_BYTES = 1024 * 1024
 
 /** The shorter long-poll wait that applies when records exist but may not be read yet. */
@@ -125,7 +125,7 @@ export class FeedSource {
     const { nextOffset, queueId, topic } = view.queue
     if (offset < 0) return view.offsetAt(sinceMs)
     if (offset <= nextOffset) return offset
-    // A deposed leader lacks records too, but cannot commit an entry. With a RocketMQ slave, there is no journal.
+    // Confirm leadership with a journal entry before reporting lost records: a deposed leader also lacks some.
     if (store.features.allows(QUEUES_FORMAT_FEATURE)) engine.checkPublish(0)
     await engine.stored()
     log.warn(

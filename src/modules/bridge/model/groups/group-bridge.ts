@@ -33,8 +33,8 @@ export class GroupBridge implements OtherGroups {
     if (engine.isServing) this.#onTakeover()
   }
 
-  get haveAudiences(): boolean {
-    return this.#parts.directory.haveAudiences
+  get mayHaveSubscribers(): boolean {
+    return this.#parts.directory.mayHaveSubscribers
   }
 
   groupsOf(topic: string): readonly string[] {

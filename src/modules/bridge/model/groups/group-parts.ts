@@ -20,18 +20,18 @@ export interface CatalogueTopic {
   readonly configs: ReadonlyMap<string, string>
 }
 
-/** The topic and group to which an outbox sends. Unlike `id`, that group's `localId` survives a catalogue change. */
+/** The topic and group to which an outbox sends. `id` is the catalogue's topic id, and `localId` is that group's. */
 export type OutboxTarget = Readonly<Record<'topic' | 'id' | 'group' | 'localId', string>>
 
 /** Looks up topics in this broker's copy of the catalogue. */
 export interface TopicDirectory {
   readonly isJoined: boolean
   /** Whether other broker groups may have bindings or MQTT sessions too. */
-  readonly haveAudiences: boolean
+  readonly mayHaveSubscribers: boolean
   names(): Iterable<string>
   /** Finds a topic. The result is the same object until the topic changes. */
   find(name: string): CatalogueTopic | undefined
-  /** Returns the topic as this group stores it, once its local queues belong to the topic with this id. */
+  /** Returns this group's local topic, or undefined until its queues belong to the catalogue's topic with this id. */
   local(name: string, id: string): Topic | undefined
   /** Whether the catalogue records that an outbox's target topic was deleted. */
   isDeleted(target: OutboxTarget): boolean

@@ -35,7 +35,7 @@ export class Inbox {
     let receipt = known ??
       this.#unjournaled.receipts.get(outbox) ?? { topic: name, next: 0, bornMs: 0, planned: [] }
     if (receipt.planned.length > 0) {
-      // Store a new journal entry, which makes all earlier records readable.
+      // Commit a new journal entry first, because that makes all earlier records readable.
       engine.checkPublish(0)
       await engine.stored()
       receipt = await completeReceipt(this.#parts, topic, outbox, receipt)
@@ -43,7 +43,7 @@ export class Inbox {
     if (receipts.all.get(outbox) !== known)
       throw new MqError('busy', 'another batch of this outbox came first')
     this.#append(topic, outbox, receipt, records)
-    await engine.stored(access.writer.demandAgain(topic))
+    await engine.stored(access.writer.demandForDuplicate(topic))
   }
 
   /** Drops the receipts of deleted topics. */

@@ -19,10 +19,10 @@ export class Outbox implements QueueFollower {
   readonly target: OutboxTarget
   readonly #parts: GroupParts
   readonly #view: QueueView
-  #next: number
+  #nextOffset: number
   #isRunning = false
   #isStopped = false
-  #willTrim = false
+  #isTrimScheduled = false
 
   constructor(parts: GroupParts, topic: Topic) {
     const attribute = (name: keyof OutboxTarget): string => topic.config.attributes.get(name) ?? ''
@@ -35,14 +35,14 @@ export class Outbox implements QueueFollower {
       localId: attribute('localId'),
     }
     this.#view = parts.views.of(parts.store.queues.queue(topic.queues, 0), 'topic')
-    this.#next = this.#view.start
+    this.#nextOffset = this.#view.start
     parts.access.watches.follow(this.#view.queue, this)
     this.changed()
   }
 
   /** The number of messages that the target group has not confirmed. */
   get count(): number {
-    return this.#view.queue.nextOffset - this.#next
+    return this.#view.queue.nextOffset - this.#nextOffset
   }
 
   placementFor(queueId: number): OutboxPlacement {
@@ -54,7 +54,7 @@ export class Outbox implements QueueFollower {
   changed(): void {
     if (this.#isRunning) return
     const hasWork = (): boolean => {
-      this.#isRunning = !this.#isStopped && this.#next < this.#view.end
+      this.#isRunning = !this.#isStopped && this.#nextOffset < this.#view.end
       return this.#isRunning
     }
     void keepCopying(this.#parts, this.target.group, hasWork, () => this.#send())
@@ -69,16 +69,16 @@ export class Outbox implements QueueFollower {
     const { directory, scope, starts } = this.#parts
     // Yield first, because the store reports new records in the middle of its own work.
     await undefined
-    const { next, records } = await readRecordsFrom(this.#parts, this.#view, this.#next)
+    const { next, records } = await readRecordsFrom(this.#parts, this.#view, this.#nextOffset)
     await makeDurable(this.#parts)
     const { group, topic } = this.target
     const shared = directory.find(topic)
-    // Switch to another group only if the target has lost the topic. Otherwise both could store the batch.
+    // Choose another group only if the target no longer has the topic, or both could store the batch.
     const to = shared?.ids.has(group) ? group : (shared?.writable[0]?.group ?? group)
     const id = shared?.ids.get(to)
     if (id === undefined || directory.isDeleted(this.target))
       throw new MqError('topicNotExist', `topic ${topic} has no writable queue`)
-    if (next === this.#next)
+    if (next === this.#nextOffset)
       throw new MqError('busy', `the outbox of topic ${topic} is not readable at present`)
     await this.#parts.call(
       to,
@@ -86,12 +86,12 @@ export class Outbox implements QueueFollower {
       { topic, id, outbox: idOf(this.topic), records },
       CALL_TIMEOUT_MS,
     )
-    this.#next = next
-    if (this.#willTrim) return
-    this.#willTrim = true
+    this.#nextOffset = next
+    if (this.#isTrimScheduled) return
+    this.#isTrimScheduled = true
     scope.after(TRIM_MS, () => {
-      this.#willTrim = false
-      if (!this.#isStopped) starts.raise(this.topic.name, new Map([[0, this.#next]]))
+      this.#isTrimScheduled = false
+      if (!this.#isStopped) starts.raise(this.topic.name, new Map([[0, this.#nextOffset]]))
     })
   }
 }

@@ -25,14 +25,14 @@ export function newCopies(
   for (const record of recordsIn(records)) {
     const mark = readCopyMark(access.reader, record)
     if (!mark) throw new MqError('badBody', 'a record of the batch is not from an outbox')
-    // Compare the born time too: a promoted slave can lack the outbox's end, and then reuses those offsets.
+    // Compare the born time too, because a promoted slave that has lost records reuses their outbox offsets.
     if (mark.offset >= next || record.bornTimestampMs > bornMs)
       copies.push({ at: record.at, queueId: mark.queueId % Math.max(config.writeQueueNums, 1) })
   }
   return copies
 }
 
-/** Completes a receipt from the copy marks at its planned offsets. All records there must be readable. */
+/** Works out from the copy marks how much of an interrupted batch is stored. Those records must be readable. */
 export async function completeReceipt(
   parts: GroupParts,
   { queues }: Topic,
@@ -47,7 +47,7 @@ export async function completeReceipt(
       const mark = readCopyMark(access.reader, record)
       if (mark?.outbox !== outbox) continue
       bornMs = Math.max(bornMs, record.bornTimestampMs)
-      // Use the last copy in log order, which need not have the highest outbox offset: see `newCopies`.
+      // Use the last copy in log order, because outbox offsets can be reused after a slave's promotion.
       if (record.physicalOffset > lastAt) [last, lastAt] = [mark.offset, record.physicalOffset]
     }
   }

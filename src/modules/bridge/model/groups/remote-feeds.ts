@@ -2,10 +2,10 @@ import type { WantedTopic } from '../../../../protocol/peer/copy-calls.ts'
 import { FeedLink } from './feed-link.ts'
 import type { CatalogueTopic, GroupParts } from './group-parts.ts'
 
-/** Feeds start this much earlier, because a record's timestamp is its turn's start, which can precede the send. */
+/** A feed starts this much before its subscription, because a record's timestamp can precede its send. */
 export const START_MARGIN_MS = 50
 
-/** The key of the default start position, for bindings that are older than their topic or than the catalogue. */
+/** The key of the start position for any topic without its own, as when a binding is older than its topic. */
 const ANY_TOPIC = ''
 
 /** Decides which topics this broker copies from which other broker groups, and from what time on. */
@@ -32,7 +32,7 @@ export class RemoteFeeds {
     const { directory, engine, remotePositions, topicFeeds } = this.#parts
     if (name === ANY_TOPIC) return
     const isWanted = topicFeeds.isWanted(name)
-    // Write no journal entry needlessly: a group without queues, or outside a catalogue, must keep its storage format.
+    // Do not create a journal just for this, because that would upgrade the storage format of a group without one.
     const hasJournal = isWanted || engine.entryNumber >= 0
     if (hasJournal && directory.isJoined && !remotePositions.all.has(ANY_TOPIC)) this.#startFromNow(ANY_TOPIC)
     const topic = isWanted ? directory.find(name) : undefined

@@ -58,7 +58,7 @@ export function unpackHeld({ body, bodyAt, bodyEnd, head, headAt, headEnd, id }:
   return { topic, topicId, queueId, from, bornMs, id, bodyBytes: bodyEnd - bodyAt, content }
 }
 
-/** Counts how many of the first held records are in their topic already. Clients cannot forge a match. */
+/** Counts how many of the held records, from the first on, are already stored in their topic queue. */
 export async function storedCountOf(
   parts: BridgeParts,
   topic: Topic,

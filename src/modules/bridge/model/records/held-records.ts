@@ -21,8 +21,8 @@ const STAGING_QUEUE: QueueShape = {
 }
 const RETRY_MS = 100
 
-/** The size limit for one journal entry's held records. The store's own limits apply only when they are written. */
-const OPEN_BYTES_MAX = 16 * 1024 * 1024
+/** The size limit for the held records of one journal entry, which the store's own limits do not cover yet. */
+const ENTRY_HELD_BYTES_MAX = 16 * 1024 * 1024
 
 type Append = (topic: Topic, record: HeldRecord) => void
 
@@ -31,7 +31,7 @@ interface PendingRecords {
   readonly topic: Topic
   readonly queueId: number
   readonly records: HeldRecord[]
-  /** How many are written to the topic. After a takeover, undefined until they are compared with the topic. */
+  /** How many of these records are in the topic already. After a takeover, undefined until the topic is read. */
   writtenCount: number | undefined
   /** The error that kept the records from being written with their journal entry. */
   problem?: string
@@ -46,10 +46,10 @@ export class HeldRecords {
   readonly #append: Append
   /** The pending records by topic and queue id. */
   readonly #pendingByQueue = new Map<string, PendingRecords>()
-  /** The lists whose write has failed and will be retried. */
-  readonly #stalled = new Set<PendingRecords>()
-  /** The list of each record in the open journal entry. `#openBytes` is the size of those records. */
-  #open: PendingRecords[] = []
+  /** The lists of held records whose write to their topic has failed and will be retried. */
+  readonly #listsToRetry = new Set<PendingRecords>()
+  /** For each record in the open journal entry, the list of pending records that contains it. */
+  #openEntryRecords: PendingRecords[] = []
   #openBytes = 0
   /** Set while the staging queue's records are being read after a takeover. */
   #loading: { readonly shelf: Queue } | undefined
@@ -63,14 +63,14 @@ export class HeldRecords {
 
   /** The number of records in the open journal entry: a savepoint for `rollBackTo`. */
   get openCount(): number {
-    return this.#open.length
+    return this.#openEntryRecords.length
   }
 
   /** @throws MqError busy if earlier held records must be written first */
   check(topic: Topic): void {
-    if (this.#loading || this.#openBytes > OPEN_BYTES_MAX)
+    if (this.#loading || this.#openBytes > ENTRY_HELD_BYTES_MAX)
       throw new MqError('busy', 'earlier messages for topics must be stored first')
-    for (const line of this.#stalled)
+    for (const line of this.#listsToRetry)
       if (line.topic === topic)
         throw new MqError('busy', `earlier messages for topic ${topic.name} must be stored first`)
   }
@@ -107,16 +107,16 @@ export class HeldRecords {
     const message = packHeld(place, content, original)
     store.features.use(HELD_RECORDS_FEATURE)
     engine.publish(message, [engine.create('', STAGING_QUEUE)])
-    // Undo the count, because no client sees the staging queue.
+    // Do not count this publish in the statistics, because no client sees the staging queue.
     engine.totals.published--
-    this.#open.push(this.#add(topic, unpackHeld(message), 0))
+    this.#openEntryRecords.push(this.#add(topic, unpackHeld(message), 0))
     this.#openBytes += message.wholeBytes
     return message.storedAt
   }
 
-  /** Drops the records held since `openCount` had this value. Call it synchronously with holding them. */
+  /** Drops the records held since the savepoint `openCount`. Call it in the turn that has held them. */
   rollBackTo(openCount: number): void {
-    for (const line of this.#open.splice(openCount)) this.#unstage(line.records.splice(-1))
+    for (const line of this.#openEntryRecords.splice(openCount)) this.#unstage(line.records.splice(-1))
   }
 
   #pendingOf({ queueId, topic }: ConsumeQueue): PendingRecords | undefined {
@@ -137,10 +137,10 @@ export class HeldRecords {
 
   #onEntrySealed(): void {
     this.#openBytes = 0
-    if (this.#open.length === 0) return
-    const lines = new Set(this.#open)
-    this.#open = []
-    this.#writeAll([...lines].filter((line) => !this.#stalled.has(line)))
+    if (this.#openEntryRecords.length === 0) return
+    const lines = new Set(this.#openEntryRecords)
+    this.#openEntryRecords = []
+    this.#writeAll([...lines].filter((line) => !this.#listsToRetry.has(line)))
   }
 
   #writeAll(lines: readonly PendingRecords[]): void {
@@ -154,7 +154,7 @@ export class HeldRecords {
           this.#scheduleRetry(line, error)
         }
       }
-      // Seal again, so that one write has both journal entries.
+      // Seal the next journal entry too, so that both entries go to the log in one write.
       engine.seal()
     } catch (error) {
       for (const line of lines) this.#scheduleRetry(line, error)
@@ -175,7 +175,7 @@ export class HeldRecords {
     })
     this.#unstage(records.splice(0))
     this.#pendingByQueue.delete(keyOf(topic.name, queueId))
-    this.#stalled.delete(line)
+    this.#listsToRetry.delete(line)
   }
 
   #unstage(records: readonly HeldRecord[]): void {
@@ -196,7 +196,7 @@ export class HeldRecords {
     if (problem !== line.problem)
       log.warn({ topic: line.topic.name, error: problem }, 'could not store messages in a topic; retrying')
     line.problem = problem
-    this.#stalled.add(line)
+    this.#listsToRetry.add(line)
     scope.after(RETRY_MS, () => void this.#retry(line))
   }
 
@@ -214,8 +214,8 @@ export class HeldRecords {
   #takeOver(): void {
     const shelf = this.#parts.engine.find(STAGING_QUEUE.space, '')
     this.#pendingByQueue.clear()
-    this.#stalled.clear()
-    this.#open = []
+    this.#listsToRetry.clear()
+    this.#openEntryRecords = []
     this.#openBytes = 0
     this.#loading = shelf?.listAt(0).count ? { shelf } : undefined
     void this.#recoverStaged()
@@ -227,7 +227,7 @@ export class HeldRecords {
     const isCurrent = (): boolean => loading === this.#loading && engine.isServing
     if (!loading) return
     try {
-      // All earlier records are readable once a journal entry from after the takeover is stored.
+      // Wait for a journal entry from after the takeover, which makes all earlier records readable.
       await engine.stored()
       const [reader, list] = [engine.reader(), loading.shelf.listAt(0)]
       const all = new Map<number, HeldRecord | undefined>()
@@ -238,11 +238,12 @@ export class HeldRecords {
       if (!isCurrent()) return
       for (const [id, record] of all) {
         const topic = record && topics.get(record.topic)
-        if (topic && idOf(topic) === record.topicId) this.#stalled.add(this.#add(topic, record, undefined))
+        if (topic && idOf(topic) === record.topicId)
+          this.#listsToRetry.add(this.#add(topic, record, undefined))
         else this.#drop(id, record)
       }
       this.#loading = undefined
-      for (const line of this.#stalled) void this.#retry(line)
+      for (const line of this.#listsToRetry) void this.#retry(line)
     } catch (error) {
       if (!isCurrent()) return
       log.warn({ error: messageOf(error) }, 'could not read the messages that wait for topics; retrying')

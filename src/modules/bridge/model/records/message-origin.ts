@@ -8,7 +8,7 @@ export const ROUTED_MARK = 'TERN_ROUTED'
 /** The `ROUTED_MARK` value for a record that no feed may deliver. */
 export const ROUTED_EVERYWHERE = '1'
 
-/** The `ROUTED_MARK` value for a record that only other groups' feeds deliver. It has an `ORIGIN_HEADER`. */
+/** The `ROUTED_MARK` value for a record that `group` has routed itself, so only other groups' feeds deliver it. */
 export function routedAt(group: string): string {
   return `@${group}`
 }
@@ -18,7 +18,7 @@ export function isRoutedFor(mark: string | undefined, group: string): boolean {
   return mark !== undefined && (mark === ROUTED_EVERYWHERE || mark === routedAt(group))
 }
 
-/** The first header of a record, with the original message minus its body. Its prefix keeps it in `RecordExtras`. */
+/** The record header that stores the original queue message without its body. It is the record's first header. */
 export const ORIGIN_HEADER = 'TERN_ORIGIN'
 
 let packer: Packer | undefined

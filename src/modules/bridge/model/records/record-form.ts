@@ -10,7 +10,7 @@ const VARINT_BYTES_MAX = 5
 
 type Field = string | Buffer
 
-const walk = new KafkaRecordCursor()
+const recordCursor = new KafkaRecordCursor()
 
 /** The shared record encoder. It has large buffers, so it is created on first use. */
 let form: StoredForm | undefined
@@ -41,16 +41,16 @@ function recordWithoutValue(key: string | undefined, fields: readonly Field[]): 
   let bytes = 2 * VARINT_BYTES_MAX + Buffer.byteLength(key ?? '')
   for (const field of fields) bytes += VARINT_BYTES_MAX + Buffer.byteLength(field)
   const buffer = Buffer.allocUnsafe(bytes)
-  walk.buffer = buffer
-  walk.bytes = buffer.length
-  walk.keyBytes = key === undefined ? -1 : buffer.write(key)
-  walk.valueBytes = 0
-  walk.headerCount = fields.length / 2
-  walk.headersAt = Math.max(walk.keyBytes, 0)
-  walk.end = walk.headersAt
+  recordCursor.buffer = buffer
+  recordCursor.bytes = buffer.length
+  recordCursor.keyBytes = key === undefined ? -1 : buffer.write(key)
+  recordCursor.valueBytes = 0
+  recordCursor.headerCount = fields.length / 2
+  recordCursor.headersAt = Math.max(recordCursor.keyBytes, 0)
+  recordCursor.end = recordCursor.headersAt
   for (const field of fields) {
-    const to = putVarint(buffer, walk.end, Buffer.byteLength(field))
-    walk.end = to + (typeof field === 'string' ? buffer.write(field, to) : field.copy(buffer, to))
+    const to = putVarint(buffer, recordCursor.end, Buffer.byteLength(field))
+    recordCursor.end = to + (typeof field === 'string' ? buffer.write(field, to) : field.copy(buffer, to))
   }
-  return walk
+  return recordCursor
 }

@@ -30,7 +30,7 @@ export class RecordReader {
     this.#formats = formats
   }
 
-  /** Reads a marker property that the bridge wrote. A producer's copy is ignored: the broker adds an id or cluster. */
+  /** Reads a mark that the bridge wrote. Ignores it in a producer's record, which has a `UNIQ_KEY` or `CLUSTER`. */
   markOf({ buffer, propertiesAt, propertiesEnd }: RecordScan, name = ROUTED_MARK): string | undefined {
     const { properties } = this.#content
     properties.read(buffer, propertiesAt, propertiesEnd)

@@ -18,8 +18,8 @@ import { ROUTED_EVERYWHERE } from './message-origin.ts'
 import { recordContentOf } from './record-form.ts'
 
 /**
- * Stores queue messages in topics. `QueueEngine.whenStored` covers the records, and queues share their bodies.
- * `isAtomic` makes a record atomic with the journal entry.
+ * Stores queue messages in topics. `QueueEngine.whenStored` also waits for these records, and queues share their
+ * bodies. With `isAtomic`, a record is stored if and only if the open journal entry is.
  */
 export class RecordWriter {
   readonly #parts: BridgeParts
@@ -77,7 +77,7 @@ export class RecordWriter {
     if (!(message instanceof ConvertedMessage)) return shown
     const headers = new Map(shown.headers)
     headers.delete(GROUP_HEADER)
-    // Omit the origin header: every JMS message has a priority and a timestamp, so it would double each record's head.
+    // Do not store a JMS message's original properties, which would double the head of every record.
     return { key: shown.headers.get(GROUP_HEADER) ?? shown.key, headers, needsOrigin: false }
   }
 
@@ -94,7 +94,7 @@ export class RecordWriter {
     return this.#writeToDestination(topic, message, { key, headers, needsOrigin: false, mark }, isAtomic)
   }
 
-  /** Writes a message to a local topic. @returns the bit from `QueueEngine.demand`; 0 if the topic demands nothing */
+  /** Writes a message to a local topic. @returns the bit for the topic's durability requirement, or 0 if none */
   write(topic: Topic, message: QueueMessage, shown: RecordHeaders, isAtomic: boolean, queueId = 0): number {
     const { clock, engine, store } = this.#parts
     const queue = store.queues.queue(topic.queues, queueId)
@@ -115,8 +115,8 @@ export class RecordWriter {
     return this.#sender.sendAccepted(content, bornMs, engine.track())
   }
 
-  /** For a repeated message: demands at least the durability that any earlier record of the topic has. */
-  demandAgain(topic: Destination): number {
+  /** Makes the confirm of a duplicate publish wait until the topic's earlier records are durable. */
+  demandForDuplicate(topic: Destination): number {
     return this.#parts.engine.demand(this.#copiesFor(topic), true)
   }
 

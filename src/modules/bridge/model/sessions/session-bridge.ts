@@ -59,7 +59,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
 
   onDuplicate(name: string, { permit }: Sender): number {
     const topic = this.topicFor(name, permit)
-    if (topic) return this.#access.writer.demandAgain(topic) << DEMAND_SHIFT
+    if (topic) return this.#access.writer.demandForDuplicate(topic) << DEMAND_SHIFT
     return this.#exchange.hasBindings ? NEEDS_SYNC : 0
   }
 
@@ -99,7 +99,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     else this.#deliver(message, nameOfRoutingKey(message.key.replaceAll('/', '.')), 'topic', true)
   }
 
-  /** Whether an MQTT subscriber may read an `amq.topic` message. One that may not must not prevent its return. */
+  /** Whether an MQTT subscriber matches and may read an `amq.topic` message. Only then does it count as routed. */
   hasPermittedSubscriber({ key }: QueueMessage): boolean {
     const { sessions } = this.#access.parts
     if (sessions.counts.subscriptions === 0 || !isBridgeable(key)) return false
@@ -132,7 +132,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
   /** Returns the log topic that stores an MQTT publish, if any. */
   topicFor(name: string, permit: BridgePermit): Destination | undefined {
     const named = this.topicNamedBy(name)
-    // Unprotected topics need a mapping. Otherwise anyone could create a topic to read the devices' messages.
+    // If anyone can create topics, require a configured mapping, or anyone could read the devices' messages.
     if (named && !permit.hasOpenTopics) return named
     const mapping = this.#mappingFor(name)
     return mapping && this.#access.destination(mapping.topic)
@@ -140,7 +140,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
 
   #write(topic: Destination, message: QueueMessage, qos: Qos): number {
     const { mark, writer } = this.#access
-    // A mapping is one-way, so mark a mapped record such that no feed delivers it.
+    // Mark a record that reached its topic through a mapping so that no feed delivers it: mappings are one-way.
     return writer.writeByName(
       topic,
       message,
@@ -174,7 +174,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     if (!isBridgeable(message.key) || !this.#exchange.mayMatch(word)) return undefined
     const key = routingKeyOfName(message.key)
     const mayWrite = permit.mayUseExchange('write', key)
-    // The feed skips the record, so the topic's own bindings get the message here, even without write permission.
+    // The topic's own bindings need no write permission: they get the message here, instead of from the feed.
     if (!mayWrite && topic?.name !== word)
       return permit.hasOpenTopics
         ? this.#reportUnroutable({ name: message.key.slice(0, 200) }, CLOSED_EXCHANGE_WARNING)

@@ -67,7 +67,7 @@ export class TopicStreams implements Streams {
     this.#access.writer.check(this.#streamOf(queue).topic, message)
   }
 
-  /** Appends a message to a stream. @returns the durability demand bit, as `RecordWriter.write` does */
+  /** Appends a message to a stream. @returns the bit for its topic's durability requirement, or 0 */
   store(queue: Queue, { isAtomic, plain: message }: Route): number {
     const { parts, writer } = this.#access
     const { counts, topic } = this.#streamOf(queue)
@@ -93,7 +93,7 @@ export class TopicStreams implements Streams {
     this.#streams.clear()
   }
 
-  /** Sets a stream up if needed: a takeover does so in the background, and an admin can delete a public topic. */
+  /** Returns a queue's stream. Sets it up if a takeover has not done so yet, or if its topic was deleted. */
   #streamOf(queue: Queue): Stream {
     const { vhosts } = this.#access.parts
     return (
@@ -107,7 +107,7 @@ export class TopicStreams implements Streams {
     this.#streams.delete(queue)
   }
 
-  /** Returns a stream's topic name, which stays when broker users come or go. The policy, synced first, shows it. */
+  /** Returns the name of a stream's topic, public or private. An existing stream keeps the topic that it has. */
   #topicNameOf(queue: Queue, isNew = false): string {
     const known = this.#streams.get(queue)
     if (known) return known.topic.name

@@ -5,7 +5,7 @@ import { HeldRecords } from '../records/held-records.ts'
 import { ROUTED_EVERYWHERE, routedAt } from '../records/message-origin.ts'
 import { RecordReader } from '../records/record-reader.ts'
 import { RecordWriter } from '../records/record-writer.ts'
-import type { BridgeParts, TopicSpread } from '../types/bridge-parts.ts'
+import type { BridgeParts, RemoteQueueLookup } from '../types/bridge-parts.ts'
 import type { Destination, OtherGroups } from '../types/other-groups.ts'
 import { VhostTopics } from './vhost-topics.ts'
 
@@ -16,7 +16,7 @@ export class TopicAccess {
   readonly held: HeldRecords
   others: OtherGroups | undefined
   /** Finds topic queues on other brokers. Undefined without NameServers. */
-  spread: TopicSpread | undefined
+  spread: RemoteQueueLookup | undefined
   #reader: RecordReader | undefined
   #writer: RecordWriter | undefined
   #watches: QueueWatches | undefined
@@ -29,7 +29,7 @@ export class TopicAccess {
     )
   }
 
-  /** Finds a local topic that may be bridged. System, group and stream topics may not: their permissions differ. */
+  /** Finds a local topic that the bridge may use: no system, group or stream topic, whose permissions differ. */
   ordinaryTopic(name: string): Topic | undefined {
     const topic = this.parts.topics.get(name)
     return topic && isOrdinaryTopic(topic) ? topic : undefined
@@ -40,9 +40,9 @@ export class TopicAccess {
     return this.others?.remoteTopic(name) ?? this.ordinaryTopic(name)
   }
 
-  /** The `ROUTED_MARK` value for a message that this group's bindings and MQTT sessions get directly. */
+  /** The `ROUTED_MARK` that keeps feeds from repeating a message that this group has already routed directly. */
   get mark(): string {
-    return this.others?.haveAudiences ? routedAt(this.parts.settings.brokerName) : ROUTED_EVERYWHERE
+    return this.others?.mayHaveSubscribers ? routedAt(this.parts.settings.brokerName) : ROUTED_EVERYWHERE
   }
 
   get reader(): RecordReader {

@@ -16,7 +16,7 @@ export interface TailReader {
   readonly credit: number
   /** Handles a record. If it throws, the record is retried, unless the record itself is invalid. */
   onRecord(record: RecordScan): void
-  /** Called synchronously after each batch, with the next offset. */
+  /** Called after each batch of records, with the offset of the next record to read. */
   moved?(next: number): void
 }
 
@@ -31,7 +31,7 @@ export class TopicTail implements QueueFollower {
   readonly #reader: TailReader
   readonly #slices: WorkSlices
   readonly #record = new RecordScan()
-  #next: TailStart
+  #nextPosition: TailStart
   #isRunning = false
   #isStopped = false
 
@@ -46,7 +46,7 @@ export class TopicTail implements QueueFollower {
     this.#view = views.of(store.queues.queue(topic.queues, queueId), 'topic')
     this.#reader = reader
     this.#slices = new WorkSlices(clock, READ_COUNT_MAX)
-    this.#next = start
+    this.#nextPosition = start
     access.watches.follow(this.#view.queue, this)
     this.changed()
   }
@@ -75,8 +75,8 @@ export class TopicTail implements QueueFollower {
     this.#isRunning = true
     for (await this.#slices.pause(); this.#shouldRead; await this.#slices.pause()) {
       try {
-        const [next, view] = [this.#next, this.#view]
-        if (typeof next !== 'number') this.#next = await next()
+        const [next, view] = [this.#nextPosition, this.#view]
+        if (typeof next !== 'number') this.#nextPosition = await next()
         else if (!view.isReady) await Promise.all([view.whenReady(), scope.sleep(RETRY_MS.busy)])
         else if (next < view.end && !view.loadRemote(next)) await this.#read(next)
         else break
@@ -89,7 +89,7 @@ export class TopicTail implements QueueFollower {
 
   async #afterFailure(error: unknown): Promise<void> {
     const { log, scope } = this.#access.parts
-    const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#next === 'number'
+    const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#nextPosition === 'number'
     if (!isBusy && this.#shouldRead)
       log.warn(
         { topic: this.#topic.name, error: messageOf(error) },
@@ -114,7 +114,7 @@ export class TopicTail implements QueueFollower {
     const { ranges } = views
     const countMax = Math.min(this.#reader.credit, READ_COUNT_MAX)
     const loading = ranges.read(this.#view, { from, countMax, bytesMax: Number.POSITIVE_INFINITY })
-    if (loading) this.#next = Math.max(ranges.next, from)
+    if (loading) this.#nextPosition = Math.max(ranges.next, from)
     else if (ranges.next <= from) return scope.sleep(RETRY_MS.failed)
     else this.#deliverRecords(ranges.buffer.subarray(0, ranges.bytes), from, ranges.next)
     return loading
@@ -138,7 +138,7 @@ export class TopicTail implements QueueFollower {
   }
 
   #moveTo(next: number): void {
-    this.#next = next
+    this.#nextPosition = next
     if (!this.#isStopped) this.#reader.moved?.(next)
   }
 }

@@ -35,7 +35,7 @@ export function privateStreamTopicOf(host: string, stream: string): string {
   return `${VHOST_TOPIC_PREFIX}stream_${idFrom(JSON.stringify([host, stream]))}`
 }
 
-/** The private topic for a delayed exchange's due messages. The default exchange's topic gets all delayed sends. */
+/** Names the private topic in which an exchange's delayed messages arrive when they are due. */
 export function dueTopicOf(host: string, exchange: string): string {
   return DUE_TOPIC_PREFIX + idFrom(JSON.stringify([host, exchange]))
 }

@@ -42,18 +42,18 @@ export interface BridgeParts {
 }
 
 /** Finds out from the NameServers which other brokers have queues of a topic. */
-export interface TopicSpread {
+export interface RemoteQueueLookup {
   /** Refreshes the result of `groupsOf` for a topic. It never rejects. */
   lookUp(topic: string): Promise<void>
   /** The names of the broker groups that have queues of the topic. */
   groupsOf(topic: string): readonly string[]
-  /** Refreshes the result of `isPartlyRead`. Returns undefined if that is still fresh. It never rejects. */
+  /** Refreshes the cached result of `isPartlyRead` for a topic. Returns undefined if it is fresh. Never rejects. */
   prepare(name: string): Promise<void> | undefined
-  /** Whether the topic has queues on a broker outside this broker's catalogue. It need not exist on this broker. */
+  /** Whether a topic has queues on a broker outside the catalogue, which the bridge cannot read. */
   isPartlyRead(name: string): boolean
-  /** Reports that a subscriber of a partly readable topic is refused. @returns the reason */
+  /** Reports that a subscriber is refused because the bridge cannot read all queues of its topic. @returns why */
   refuse(topic: string): string
-  /** The partly readable topics that have or had subscribers. */
+  /** The topics that have or had subscribers, but also have queues outside the catalogue. */
   readonly partlyRead: readonly string[]
 }
 

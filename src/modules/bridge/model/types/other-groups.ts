@@ -3,7 +3,7 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 /** Where a record for another broker group is buffered: its outbox, and the copy mark to store with it. */
 export interface OutboxPlacement {
   readonly outbox: Topic
-  /** The copy mark, encoded as record properties in the log's format. */
+  /** The property that identifies the outbox record, so that it is stored only once. Encoded as in the log. */
   readonly systemProperties: string
 }
 
@@ -26,14 +26,14 @@ export type Destination = Topic | RemoteTopic
 /** Extends the bridge to the other broker groups of a catalogue. Only a broker in a catalogue loads its code. */
 export interface OtherGroups {
   /** Whether other broker groups may have bindings or MQTT sessions too. */
-  readonly haveAudiences: boolean
+  readonly mayHaveSubscribers: boolean
   /** The other broker groups that have queues of a topic. */
   groupsOf(topic: string): readonly string[]
   /** Returns the topic if publishes to it need an outbox, or else undefined. */
   remoteTopic(topic: string): RemoteTopic | undefined
-  /** Waits, if needed, so that a binding that is added afterwards gets no message from before this call. */
+  /** Waits, if needed, so that a binding added afterwards gets none of the topic's earlier messages. */
   beforeBinding(topic: string): Promise<void> | undefined
-  /** `prepare` and `update` do for other groups' queues what those of `TopicFeeds` do for local queues. */
+  /** Call before a topic gets a subscriber, so that only new messages are copied from other groups. */
   prepare(topic: string): void
   update(topic: string): void
 }
@@ -53,7 +53,7 @@ export interface RemotePosition {
 /** An inbox's record of how much of an outbox it has stored in a topic. */
 export interface OutboxReceipt {
   readonly topic: string
-  /** The outbox offset after the last stored record. `bornMs` is the latest born time among them. */
+  /** The outbox offset after the last stored record. `bornMs` is the latest creation time of the stored records. */
   readonly next: number
   readonly bornMs: number
   /** The offset ranges reserved for a batch that is being written. After a crash, only a part may be stored. */

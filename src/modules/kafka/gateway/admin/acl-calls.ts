@@ -152,7 +152,7 @@ class AclCall {
       const found = this.#bindingsOf(username).filter((acl) => indexOf(acl) >= 0)
       for (const acl of found) matches[indexOf(acl)]?.push(acl)
       const edit = (before: Policies): Policies => withoutBindings(before, owner, (acl) => indexOf(acl) >= 0)
-      // A retry finds no ACL here, but must still be sent to any server that the first call missed.
+      // Do not skip a named user without matching ACLs: a retry must still reach servers that missed the deletion.
       if (found.length === 0 && !named.has(owner.principal)) return
       await this.#apply(username, edit)
       edits.set(username, edit)

@@ -76,7 +76,7 @@ export function withoutBindings(
     const all = bindingsOf(entry, owner)
     const deleted = all.filter(isDeleted)
     if (deleted.length === 0) return [{ type, entry }]
-    // Drop the whole entry: the remaining actions of `All` would be invisible to Kafka's tools.
+    // Drop the whole policy entry, because Kafka's tools could not see what remains of its action `All`.
     if (deleted.length === all.length && entry.actions.includes('All')) return []
     checkAltersPaired(deleted)
     const grants = grantsOf(entry)
@@ -153,14 +153,14 @@ function conflictsOf(rules: readonly Rule[]): (readonly [Rule, Rule])[] {
   })
 }
 
-/** An ACL that maps to no action is not stored, so this checks that another policy entry implies the ACL. */
+/** Throws unless another policy entry implies an ACL that maps to no action, and therefore cannot be stored. */
 function checkAclImplied(rules: readonly Rule[], acl: Binding): void {
   const including = actionsImplying(acl)
   if (!including) return
   const resource = resourceOf(acl)
   const includes = ({ entry }: Rule): boolean =>
     entry.decision === 'Allow' &&
-    covers(entry.resource, resource) &&
+    patternCovers(entry.resource, resource) &&
     entry.actions.some((action) => including.includes(action)) &&
     (entry.sourceIps.length === 0 || entry.sourceIps.includes(acl.host))
   if (including.length === 0 || rules.some(includes)) return
@@ -170,7 +170,7 @@ function checkAclImplied(rules: readonly Rule[], acl: Binding): void {
   )
 }
 
-function covers(outer: ResourcePattern, { alias, kind, name, type }: ResourcePattern): boolean {
+function patternCovers(outer: ResourcePattern, { alias, kind, name, type }: ResourcePattern): boolean {
   if (type === 'Any' || (outer.kind === 'literal' && kind !== 'literal')) return false
   return matchesResource(outer, { type, name: alias ?? name })
 }

@@ -20,7 +20,7 @@ interface OperationActions {
 
 const { Cluster, Group, Topic, TransactionalId } = AclResource
 
-/** Maps Kafka operations to policy actions. Describe avoids `Get` (reads messages); group All omits `Pub`. */
+/** Maps Kafka ACL operations to policy actions. Describe omits `Get` (reads messages); All on a group omits `Pub`. */
 const OPERATION_ACTIONS: readonly OperationActions[] = [
   { type: Topic, operation: Op.All, actions: ['All'] },
   { type: Topic, operation: Op.Read, actions: ['Sub'], alsoDenied: ['Get'] },
@@ -39,7 +39,7 @@ const OPERATION_ACTIONS: readonly OperationActions[] = [
   { type: Cluster, operation: Op.Describe, actions: ['List'] },
 ]
 
-const TYPES_OF_ENTRIES: Readonly<Record<string, readonly number[]>> = {
+const KAFKA_TYPES_BY_RESOURCE: Readonly<Record<string, readonly number[]>> = {
   Topic: [Topic],
   Group: [Group, TransactionalId],
   Cluster: [Cluster],
@@ -106,7 +106,7 @@ export function bindingsOf(entry: PolicyEntry, { clusterName, principal }: AclOw
   const held = separateActionsOf(entry)
   const meanings = OPERATION_ACTIONS.filter(
     ({ actions, operation, type }) =>
-      TYPES_OF_ENTRIES[resource.type]?.includes(type) &&
+      KAFKA_TYPES_BY_RESOURCE[resource.type]?.includes(type) &&
       actions.every((action) => held.includes(action)) &&
       !(decision === 'Deny' && operation === Op.Describe),
   )

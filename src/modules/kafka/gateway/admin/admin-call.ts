@@ -41,7 +41,7 @@ export function limitItems({ length }: readonly unknown[], countMax: number): vo
     throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${countMax} items: send them in parts`)
 }
 
-/** Like `resultsOf`, for user or policy changes. Replicas get the whole user table, so it is sent once, last. */
+/** Applies user or policy changes item by item, and then sends the user table to the replicas once. */
 export function changeAccounts<Item, Result>(
   parts: GatewayParts,
   items: readonly Item[],

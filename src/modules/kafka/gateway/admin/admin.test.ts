@@ -126,7 +126,7 @@ describe('admin calls', () => {
     const sent: string[] = []
     copies.isAtOnce = true
     copies.follow(() => sent.push(copies.digest()))
-    for (const table of [users, acls]) table.onChange = () => copies.changed()
+    for (const table of [users, acls]) table.onChange = () => copies.scheduleReplication()
     const names = Array.from({ length: 40 }, (_, index) => `u${index}`)
     const upsertion = upsertionOf('', 'pw')
     const creations = names.map((name) => aclOf('Allow Write on Topic:a', name))

@@ -83,7 +83,7 @@ export function quotaHandlers(parts: GatewayParts): AnyHandler[] {
       api: DescribeClientQuotas,
       handle: (request, call) => {
         requireCluster(parts, call, DESCRIBE_ACTIONS)
-        return { entries: describe(quotasSettingOf(parts), request) }
+        return { entries: describeQuotas(quotasSettingOf(parts), request) }
       },
       refuse: (_, error) => error,
     }),
@@ -105,7 +105,7 @@ export function quotaHandlers(parts: GatewayParts): AnyHandler[] {
             ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
             'without users, quotas can only be changed on the machine of the broker',
           )
-        const errors = await alter(parts, request)
+        const errors = await alterQuotas(parts, request)
         return { entries: request.entries.map(({ entity }, index) => ({ entity, ...errors[index] })) }
       },
       refuse: ({ entries }, error) => ({ entries: entries.map(({ entity }) => ({ entity, ...error })) }),
@@ -117,7 +117,7 @@ function quotasSettingOf({ server }: GatewayParts): string {
   return server.config.properties()[QUOTAS_SETTING] ?? ''
 }
 
-function describe(
+function describeQuotas(
   setting: string,
   { components, isStrict }: RequestOf<typeof DescribeClientQuotas>,
 ): ResponseOf<typeof DescribeClientQuotas>['entries'] {
@@ -143,7 +143,7 @@ function describe(
   })
 }
 
-async function alter(
+async function alterQuotas(
   parts: GatewayParts,
   { entries, validateOnly }: AlterQuotasRequest,
 ): Promise<(ErrorFields | undefined)[]> {

@@ -10,7 +10,7 @@ import { isVisible } from '../partitions.ts'
 import { ResourceType } from '../topics/describe-configs.ts'
 import { TOPIC_VISIBILITY_ACTIONS } from '../topics/metadata.ts'
 
-/** Version 0 lists only subscriptions to client metrics, which this broker does not have. */
+/** Kafka's ListConfigResources API. Its version 0 lists only client metrics subscriptions, which TernMQ lacks. */
 export const ListConfigResources = defineApi({
   key: 74,
   name: 'ListConfigResources',

@@ -147,7 +147,7 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-/** Builds the ElectLeaders results. Null `topics` (all) gives none: Kafka omits those that need no election. */
+/** Builds the ElectLeaders results. A request for all topics (null) gets none, as no partition needs an election. */
 function electionResultsOf(
   topics: ValueOf<typeof topicPartitions> | null,
   outcomeOf: (name: string, partition: number) => Outcome,

@@ -31,7 +31,7 @@ import {
 /** Maximum credential changes in one request: two SCRAM mechanisms for each of 10,000 users. */
 const CHANGES_MAX = 20_000
 
-/** As in Kafka's ScramMechanism. */
+/** The codes of the SCRAM mechanisms, as in Kafka's ScramMechanism. */
 const MECHANISMS: Readonly<Record<ScramHash, number>> = { sha256: 1, sha512: 2 }
 const ITERATIONS_MAX = 16_384
 
@@ -83,7 +83,7 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
       api: DescribeUserScramCredentials,
       handle: ({ users }, call) => {
         requireCluster(parts, call, DESCRIBE_ACTIONS)
-        return { results: describe(parts, users ?? []) }
+        return { results: describeCredentials(parts, users ?? []) }
       },
       refuse: (_, error) => error,
     }),
@@ -105,7 +105,7 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
         const users = changesByUser(request)
         const by = call.connection.caller.user ?? ''
         const errors = await changeAccounts(parts, users, ([username, changes]) =>
-          alter(parts, { by, username }, changes),
+          alterCredentials(parts, { by, username }, changes),
         )
         return { results: users.map(([name], index) => ({ name, ...errors[index] })) }
       },
@@ -118,7 +118,10 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
 }
 
 /** Describes the SCRAM credentials of users. @param asked empty for all users */
-function describe({ server }: GatewayParts, asked: readonly { readonly name: string }[]): Draft<Described>[] {
+function describeCredentials(
+  { server }: GatewayParts,
+  asked: readonly { readonly name: string }[],
+): Draft<Described>[] {
   const users = server.accounts?.users
   if (asked.length === 0)
     return (users?.list() ?? [])
@@ -161,7 +164,7 @@ function changesByUser({ deletions, upsertions }: AlterCredentialsRequest): [str
   return [...groupedBy<CredentialChange>([...deletions, ...added], ({ name }) => name)]
 }
 
-function alter(
+function alterCredentials(
   { broker, cluster, server: { accounts } }: GatewayParts,
   names: { readonly by: string; readonly username: string },
   changes: readonly CredentialChange[],
@@ -176,14 +179,14 @@ function alter(
       checkMayChange({ authority, users }, names),
     )
     const known = users.get(username)
-    // Refuse password users: replacing the password locks out other clients, and keeping it defeats the rotation.
+    // Refuse a user with a plain password: removing it breaks other protocols, and keeping it leaves it valid.
     if ([known, authority.principal(username)].some((each) => each && !each.hashes))
       throw unacceptableCredential(
         `${username} has a password, which other protocols need. Use ternmq acl update-user or delete-user`,
       )
     const hashes = changedCredentials(known?.hashes ?? {}, changes)
     if (
-      !(copies || directory.isShared) &&
+      !(copies || directory.isInCatalogue) &&
       cluster.nodes.length > 1 &&
       changes.some(({ upsertion }) => upsertion)
     )
@@ -191,7 +194,7 @@ function alter(
         'the replicas of this broker would not get the user: give them all the same haSecret',
       )
     withKafkaErrorCode(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
-    if (!known) withKafkaErrorCode(ErrorCode.POLICY_VIOLATION, () => accounts.users.checkRoom())
+    if (!known) withKafkaErrorCode(ErrorCode.POLICY_VIOLATION, () => accounts.users.checkUserLimit())
     users[known ? 'update' : 'create'](username, { hashes })
   })
 }

@@ -8,17 +8,17 @@ export interface AuditItem {
   /** The affected resources with their stored names, such as `Topic:orders`. */
   readonly subjects: readonly string[]
   readonly errorCode: number | undefined
-  /** Logged only after a success, because a refused value may be a secret. */
+  /** Details of the change. Logged only after a success, because a refused value may be a secret. */
   readonly details?: readonly string[]
 }
 
-export interface Result {
+export interface ItemResult {
   readonly errorCode?: number | undefined
 }
 
 interface TopicResult {
   readonly name?: string | undefined
-  readonly partitions?: readonly Result[] | undefined
+  readonly partitions?: readonly ItemResult[] | undefined
 }
 
 interface Config {

@@ -19,7 +19,7 @@ import type { NodeList, NodeSource } from './node-source.ts'
 import { serveHistoryChecks } from './shared-history.ts'
 import { SpreadTopics } from './spread-topics.ts'
 
-/** How long the node list is cached. One response reads the list once per topic. */
+/** How long the Kafka node list is cached, because one response reads the list once per topic. */
 const LIST_MS_MAX = 10
 
 /** How long a forwarded call waits for a leader to become known. */
@@ -48,9 +48,9 @@ export class BrokerCluster implements KafkaCluster {
   readonly #topics: SpreadTopics
   readonly #cluster: Cluster
   readonly #views: GroupViews
-  readonly #floors: EpochFloors | undefined
-  #askedMs = Number.NEGATIVE_INFINITY
-  #list: (GroupView & NodeList) | undefined
+  readonly #epochFloors: EpochFloors | undefined
+  #lastLeaderPollMs = Number.NEGATIVE_INFINITY
+  #cachedNodeList: (GroupView & NodeList) | undefined
   #listedMs = Number.NEGATIVE_INFINITY
 
   constructor({ broker, cluster, history, own }: BrokerClusterParts) {
@@ -75,17 +75,17 @@ export class BrokerCluster implements KafkaCluster {
       : undefined
     // Drop the cached list, because node ids change when the broker group joins the Kafka cluster.
     const unwatch = peers.watch(() => {
-      this.#list = undefined
+      this.#cachedNodeList = undefined
     })
     const stopNodes = cluster.calls.serve(KAFKA_NODES, (epoch) => {
-      // Track the caller's epoch, because clients of a former master would ignore a lower leader epoch.
+      // Record the other broker's leader epoch, because clients that saw it would ignore a lower one.
       broker.history.sawEpoch(epoch)
       return this.#source.list()
     })
-    this.#floors = this.isLeader ? new EpochFloors(broker, this) : undefined
+    this.#epochFloors = this.isLeader ? new EpochFloors(broker, this) : undefined
     const stopHistory = this.isLeader ? serveHistoryChecks(broker) : undefined
     this.close = () => {
-      for (const stop of [stopView, unwatch, stopNodes, stopHistory, this.#floors?.close]) stop?.()
+      for (const stop of [stopView, unwatch, stopNodes, stopHistory, this.#epochFloors?.close]) stop?.()
     }
     this.#source.tick()
   }
@@ -128,7 +128,7 @@ export class BrokerCluster implements KafkaCluster {
     return this.#topics.isElsewhere(topic)
   }
 
-  /** Whether a broker group is outside the Kafka cluster. A removed group is not, although topics still name it. */
+  /** Whether a broker group is outside the Kafka cluster. False for a removed group that topics still refer to. */
   #isOutside(group: string): boolean {
     const { catalogue } = this.#broker
     if (this.#broker.feature(kafkaState).peers.has(group)) return false
@@ -136,7 +136,7 @@ export class BrokerCluster implements KafkaCluster {
   }
 
   whenEpochsReached(topics: readonly string[]): Promise<void> | undefined {
-    return this.#floors?.whenReached(topics)
+    return this.#epochFloors?.whenReached(topics)
   }
 
   /** Loads topic placements and the broker list. Clients cache that list, and need it to find a promoted slave. */
@@ -165,8 +165,8 @@ export class BrokerCluster implements KafkaCluster {
 
   #pollLeader(): boolean {
     const nowMs = this.#clock.monoMs()
-    if (nowMs - this.#askedMs >= LEADER_POLL_MS) {
-      this.#askedMs = nowMs
+    if (nowMs - this.#lastLeaderPollMs >= LEADER_POLL_MS) {
+      this.#lastLeaderPollMs = nowMs
       this.#source.tick()
     }
     return this.leaderId >= 0
@@ -175,9 +175,10 @@ export class BrokerCluster implements KafkaCluster {
   get #ownGroupView(): GroupView & NodeList {
     const nowMs = this.#clock.monoMs()
     const leaderEpoch = this.#broker.history.epoch
-    if (this.#list?.leaderEpoch === leaderEpoch && nowMs - this.#listedMs < LIST_MS_MAX) return this.#list
-    this.#list = { downIds: [], ...this.#source.list(), leaderEpoch }
+    if (this.#cachedNodeList?.leaderEpoch === leaderEpoch && nowMs - this.#listedMs < LIST_MS_MAX)
+      return this.#cachedNodeList
+    this.#cachedNodeList = { downIds: [], ...this.#source.list(), leaderEpoch }
     if (!this.#source.isIncomplete) this.#listedMs = nowMs
-    return this.#list
+    return this.#cachedNodeList
   }
 }

@@ -27,7 +27,7 @@ export function isJoinPending({ broker: { catalogue, store }, state: { peers } }
   )
 }
 
-/** Whether Kafka clients used this group before it joined. Such clients must not wait for the catalogue keeper. */
+/** Whether Kafka clients used this group before it joined the cluster. If so, they are served during the join. */
 export function hasServedAlone({ state }: ClusterJoinParts): boolean {
   const { kafkaGroups, producerTransactions, topicForms, usedTopics } = state
   return [kafkaGroups.table, producerTransactions, topicForms.table, usedTopics.table].some(

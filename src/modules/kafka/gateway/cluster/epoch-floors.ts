@@ -6,14 +6,14 @@ import { kafkaState } from '../../model/kafka-state.ts'
 import type { KafkaCluster } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 
-/** Maximum topics with a minimum leader epoch. Beyond this, one new epoch replaces all the minimums. */
+/** The most topics for which a minimum leader epoch is kept. Beyond it, the group starts a new epoch instead. */
 const NAMES_MAX = 10_000
 
 /** How long Metadata waits for another broker group, which may run an older release, to raise its epoch. */
 const WAIT_MS_MAX = 1000
 const POLL_MS = 20
 
-interface Floor {
+interface EpochFloor {
   /** A leader epoch derived from the clock. No broker group has had a higher one, unless its clock is ahead. */
   readonly byClock: number
   /** The highest leader epoch among the broker groups that have responded. */
@@ -30,9 +30,9 @@ export class EpochFloors {
   readonly close: () => void
   readonly #broker: Broker
   readonly #cluster: Pick<KafkaCluster, 'refresh' | 'viewOf'>
-  readonly #floors = new Map<string, Floor>()
+  readonly #floors = new Map<string, EpochFloor>()
 
-  /** Only a master or leader creates an instance. */
+  /** Watches the catalogue for removed queues and groups. Only a master or leader creates an instance. */
   constructor(broker: Broker, cluster: Pick<KafkaCluster, 'refresh' | 'viewOf'>) {
     const { catalogue } = broker
     this.#broker = broker
@@ -44,7 +44,7 @@ export class EpochFloors {
         catalogue.get(ANNOUNCED_TOPICS, name) ? this.#raiseIfTopicIsHere(name) : this.#onQueuesRemoved(name),
       ),
       // Raise the epoch, because the partitions of a removed broker group are recreated at the other groups.
-      catalogue.watch(CLOSED_GROUPS, () => this.#raise(this.#currentFloor())),
+      catalogue.watch(CLOSED_GROUPS, () => this.#raiseEpoch(this.#currentFloor())),
     ]
     this.close = () => {
       for (const stop of stops) stop()
@@ -57,7 +57,7 @@ export class EpochFloors {
     const untilMs = host.clock.monoMs() + WAIT_MS_MAX
     for (const name of this.#floors.size > 0 ? names : []) {
       const floor = this.#floors.get(name)
-      while (floor && !scope.isClosed && this.#isBelow(name, floor)) {
+      while (floor && !scope.isClosed && this.#isEpochBelowFloor(name, floor)) {
         if (host.clock.monoMs() >= untilMs) floor.known = -1
         await scope.sleep(POLL_MS)
         await this.#cluster.refresh?.()
@@ -65,7 +65,7 @@ export class EpochFloors {
     }
   }
 
-  #isBelow(name: string, { known }: Floor): boolean {
+  #isEpochBelowFloor(name: string, { known }: EpochFloor): boolean {
     const views = topicOf(this.#broker, name)?.groups.map((group) => this.#cluster.viewOf(group))
     return views?.some(({ leaderEpoch, leaderId }) => leaderId >= 0 && leaderEpoch < known) ?? false
   }
@@ -73,22 +73,22 @@ export class EpochFloors {
   #onQueuesRemoved(name: string): void {
     const floor = this.#currentFloor()
     if (this.#floors.size >= NAMES_MAX) {
-      this.#raise(floor)
+      this.#raiseEpoch(floor)
       this.#floors.clear()
     }
     this.#floors.set(name, floor)
     this.#raiseIfTopicIsHere(name)
   }
 
-  #currentFloor(): Floor {
+  #currentFloor(): EpochFloor {
     const { history, scope } = this.#broker
     const { peers } = this.#broker.feature(kafkaState)
     const floor = { byClock: history.epochs.numberFromClock, known: -1 }
     const learn = (): void => {
       const epochs = peers.groups.map((group) => this.#cluster.viewOf(group).leaderEpoch)
       floor.known = Math.max(floor.known, highestOf(epochs))
-      // Raise the epoch now: a later leader would not know this minimum, and its clock would not reach it.
-      if (floor.known > floor.byClock && !scope.isClosed) this.#raise(floor)
+      // Raise the epoch now if another group's is ahead of the clock, because a later leader would not know that.
+      if (floor.known > floor.byClock && !scope.isClosed) this.#raiseEpoch(floor)
     }
     learn()
     void this.#cluster.refresh?.()?.then(learn)
@@ -98,10 +98,11 @@ export class EpochFloors {
   #raiseIfTopicIsHere(name: string): void {
     const floor = this.#floors.get(name)
     const { groups, own } = this.#broker.feature(kafkaState).peers
-    if (floor && groups.length > 1 && topicOf(this.#broker, name)?.groups.includes(own)) this.#raise(floor)
+    if (floor && groups.length > 1 && topicOf(this.#broker, name)?.groups.includes(own))
+      this.#raiseEpoch(floor)
   }
 
-  #raise({ byClock, known }: Floor): void {
+  #raiseEpoch({ byClock, known }: EpochFloor): void {
     this.#broker.history.raiseEpoch(Math.max(byClock, known))
   }
 }

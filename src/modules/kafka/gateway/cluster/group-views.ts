@@ -23,24 +23,24 @@ export const GET_GROUP_VIEW = jsonCall(
 
 const UNKNOWN_VIEW: GroupView = { leaderId: -1, leaderEpoch: -1, nodes: [], downIds: [] }
 
-/** A cached view stays fresh this long per broker group, so a broker sends at most 100 requests per second. */
+/** How long a cached broker list stays fresh, per broker group. This limits refreshes to 100 requests a second. */
 const FRESH_MS_PER_GROUP = 10
 const FRESH_MS_MIN = 50
 
 /** Without client requests, a broker refreshes its cached views this many times less often. */
 const IDLE_FACTOR = 100
 
-/** How long clients wait for a view request: for a group's first view, for a later one, and after a failure. */
+/** How long clients wait for another group's broker list: the first time, at a refresh, and after a failure. */
 const WAIT_MS = { new: 1000, known: 250, failed: 50 }
 
-const REQUEST_MS = 2500
+const REQUEST_TIMEOUT_MS = 2500
 
 interface CachedView {
   view: GroupView
   state: keyof typeof WAIT_MS
   askedMs: number
   heardMs: number
-  /** Set while a view request is in flight. Resolves when clients should stop waiting for the response. */
+  /** Set while the group's broker list is being requested. Resolves when clients should stop waiting for it. */
   waiting: Promise<void> | undefined
 }
 
@@ -64,7 +64,7 @@ export class GroupViews {
     return this.#cachedViews.get(group)?.view ?? UNKNOWN_VIEW
   }
 
-  /** Returns this broker group's view, extended with the brokers of all other groups. */
+  /** Extends this group's broker list with the brokers of all other groups. */
   withAllGroups(own: GroupView): GroupView {
     const { groups } = this.#peers
     if (groups.length === 1) return own
@@ -80,7 +80,7 @@ export class GroupViews {
     return view
   }
 
-  /** Refreshes stale views. @returns a promise that resolves soon even if a group is down; undefined if none */
+  /** Refreshes stale broker lists. @returns a promise that resolves soon even if a group is down; undefined if none */
   refresh(): Promise<unknown> | undefined {
     const waits = this.#requestStaleViews(1)
     return waits.length > 0 ? Promise.all(waits) : undefined
@@ -130,7 +130,7 @@ export class GroupViews {
   async #requestView(group: string, watched: CachedView): Promise<void> {
     const { clock, log } = this.#broker.host
     try {
-      watched.view = await this.#peers.call(group, GET_GROUP_VIEW, {}, REQUEST_MS)
+      watched.view = await this.#peers.call(group, GET_GROUP_VIEW, {}, REQUEST_TIMEOUT_MS)
       watched.state = 'known'
       watched.heardMs = clock.monoMs()
     } catch (error) {

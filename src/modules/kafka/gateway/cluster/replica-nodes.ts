@@ -46,7 +46,7 @@ export class ReplicaNodes implements NodeSource {
   #otherNodes: readonly KafkaNode[] = []
   /** The node id of this slave's master; -1 while the master does not respond. */
   #masterId = -1
-  #isAsking = false
+  #isRequestingNodes = false
   /** The addresses from `slavesAtStart` that have not been asked for their Kafka address yet. */
   #unaskedSlaves: readonly string[]
   /** Addresses of brokers that refused this broker's requests. Each refusal is logged once. */
@@ -79,15 +79,15 @@ export class ReplicaNodes implements NodeSource {
   }
 
   tick(): void {
-    if (this.#isAsking) return
-    this.#isAsking = true
+    if (this.#isRequestingNodes) return
+    this.#isRequestingNodes = true
     void (this.#isLeader ? this.#askSlaves() : this.#askMaster()).catch(this.#failed).then(() => {
-      this.#isAsking = false
+      this.#isRequestingNodes = false
       this.#rememberListedNodes()
     })
   }
 
-  /** `nodes()` can fail with a disk error. Keep the previous node list. */
+  /** Handles a failure to list the nodes, such as a disk error. The previous node list stays in use. */
   readonly #failed = (error: unknown): void => {
     this.#parts.log.debug({ error: messageOf(error) }, 'could not read the replication status')
   }
@@ -118,7 +118,7 @@ export class ReplicaNodes implements NodeSource {
     return nodes.filter(({ id }) => id === ownId).map((node) => ({ ...node, isInSync }))
   }
 
-  /** Keeps the previous node list while there is no master, so that clients can find its successor. */
+  /** Asks the master for the node list. Without a master, the old list stays, so clients can find its successor. */
   async #askMaster(): Promise<void> {
     const address = this.#parts.cluster.leaderAddress
     const { leaderId, nodes, ownId } = address ? await this.#requestNodes(address) : NO_KAFKA_NODES

@@ -12,7 +12,7 @@ const CHECK_HISTORY = jsonCall(
   (fields) => ({ obstacle: fields.optionalText('obstacle') }),
 )
 
-const REQUEST_MS = 2500
+const REQUEST_TIMEOUT_MS = 2500
 
 /**
  * Lets group leaders ask each other whether a topic's data in object storage prevents its compaction.
@@ -21,7 +21,7 @@ const REQUEST_MS = 2500
 export function serveHistoryChecks(broker: Broker): () => void {
   const { peers } = broker.feature(kafkaState)
   const obstacleAt = (group: string, topic: string): Promise<string | undefined> =>
-    peers.call(group, CHECK_HISTORY, { topic }, REQUEST_MS).then(
+    peers.call(group, CHECK_HISTORY, { topic }, REQUEST_TIMEOUT_MS).then(
       ({ obstacle }) => obstacle && `at ${group}, ${obstacle}`,
       (error) =>
         void broker.host.log.warn(

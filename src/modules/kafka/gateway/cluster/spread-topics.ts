@@ -4,7 +4,7 @@ import { withTimeout } from '../../../../base/with-timeout.ts'
 import type { PlacedTopic, PlacementCache } from '../../../../cluster/placements.ts'
 
 /** How often the brokers are listed, and the routes of the topics in use are loaded again. */
-const ROUND_MS = 10_000
+const REFRESH_INTERVAL_MS = 10_000
 
 /** Maximum age of the broker list that is used to answer a client's request for a topic. */
 const LIST_MS_MAX = 1000
@@ -46,16 +46,16 @@ export class SpreadTopics {
   #hasNonPeerBrokers = false
   #brokerListing: Promise<void> = Promise.resolve()
   #listedMs = Number.NEGATIVE_INFINITY
-  #roundMs = Number.NEGATIVE_INFINITY
+  #lastRefreshMs = Number.NEGATIVE_INFINITY
   /** Whether the last NameServer request failed or timed out. Clients then do not wait for the next one. */
   #isNameServerDown = false
-  #isInRound = false
+  #isRefreshing = false
 
   constructor(parts: SpreadTopicsParts) {
     this.#parts = parts
   }
 
-  /** Whether a topic has queues that are not Kafka partitions, by the cache. A new topic is loaded next round. */
+  /** Whether a topic has queues that are not Kafka partitions. Uses the cache; a miss is loaded at the next refresh. */
   isElsewhere(topic: string): boolean {
     if (!this.#mayBeElsewhere(topic)) return false
     const known = this.#cache.get(topic)
@@ -73,20 +73,22 @@ export class SpreadTopics {
   /** Resolves when `isElsewhere` has a result for these topics, or the NameServers do not respond. */
   async lookUp(topics: Iterable<string>): Promise<void> {
     if (this.#isNameServerDown) return
-    await withTimeout(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(this.#failed)
+    await withTimeout(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(
+      this.#onLookupFailed,
+    )
   }
 
   /** Called once per second. Without clients, refresh rounds continue until the cache is empty. */
   tick(hasClients: boolean): void {
     if (!hasClients && this.#cache.size === 0 && !this.#isNameServerDown) return
     const nowMs = this.#parts.host.clock.monoMs()
-    if (this.#isInRound || nowMs - this.#roundMs < ROUND_MS) return
-    this.#roundMs = nowMs
-    this.#isInRound = true
+    if (this.#isRefreshing || nowMs - this.#lastRefreshMs < REFRESH_INTERVAL_MS) return
+    this.#lastRefreshMs = nowMs
+    this.#isRefreshing = true
     void this.#refreshAll()
-      .catch(this.#failed)
+      .catch(this.#onLookupFailed)
       .then(() => {
-        this.#isInRound = false
+        this.#isRefreshing = false
       })
   }
 
@@ -100,7 +102,7 @@ export class SpreadTopics {
     this.#isNameServerDown = false
   }
 
-  /** Loads uncached topics, and topics that this broker lacks: those are about to be created, so need fresh data. */
+  /** Loads the placement of uncached topics, and of topics that this broker lacks and may be about to create. */
   async #loadUnknown(topics: Iterable<string>): Promise<void> {
     await this.#listBrokers()
     if (!this.#hasOtherBrokers) return
@@ -143,7 +145,7 @@ export class SpreadTopics {
     else if (this.#cache.size < TOPICS_MAX) this.#cache.set(topic, { placed, isUsed: true })
   }
 
-  readonly #failed = (error: unknown): void => {
+  readonly #onLookupFailed = (error: unknown): void => {
     this.#isNameServerDown = true
     this.#parts.host.log.debug({ error: messageOf(error) }, 'no NameServer says which brokers have a topic')
   }

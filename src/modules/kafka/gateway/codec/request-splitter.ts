@@ -25,7 +25,7 @@ export class RequestSplitter extends FrameSplitter {
   end = 0
   /** Set, instead of `at` and `end`, when `next` has found a part of a streamed request. */
   part: ProducePart | undefined
-  /** Size limit of the next request. While it is below the default, Produce requests are not streamed either. */
+  /** The size limit of the next request. A limit below the default also turns off streaming of Produce requests. */
   bytesMax: number = REQUEST_BYTES_MAX
   /** Set during a SASL exchange with headerless frames. It receives those frames instead of the dispatcher. */
   onBareFrame: ((message: Buffer) => void) | undefined

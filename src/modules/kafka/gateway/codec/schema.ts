@@ -75,7 +75,7 @@ export const int32: Type<number> = primitive(
   (writer, value) => writer.int32(value),
 )
 
-/** Values beyond 53 bits are rounded. */
+/** The schema type of a 64-bit integer, as a number. Values beyond 53 bits are rounded. */
 export const int64: Type<number> = primitive(
   0,
   (reader) => reader.int64(),

@@ -5,7 +5,7 @@ import { ByteReader, NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 /** Maximum array items in one request. Each item becomes an object, so millions would exhaust memory. */
 export const ITEMS_MAX = 200_000
 
-/** Beyond this many items, copied byte fields share pooled memory: a buffer each costs many times their size. */
+/** Beyond this many items in a request, byte fields are copied into pooled memory instead of separate buffers. */
 const OWN_COPIES_MAX = 20_000
 
 /** Reads Kafka's primitive types, which are big-endian. All methods throw MqError badBody at the end of the data. */
@@ -36,7 +36,7 @@ export class WireReader extends ByteReader {
     return this.buffer.readInt32BE(this.skip(4))
   }
 
-  /** Values beyond 53 bits are rounded. */
+  /** Reads a 64-bit integer. Values beyond 53 bits are rounded. */
   int64(): number {
     const at = this.skip(8)
     return this.buffer.readInt32BE(at) * 2 ** 32 + this.buffer.readUInt32BE(at + 4)
@@ -72,7 +72,7 @@ export class WireReader extends ByteReader {
     return this.buffer.toString('utf8', this.skip(length), this.at)
   }
 
-  /** Returns a view, not a copy. */
+  /** Reads a nullable byte field, as a view into the buffer instead of a copy. */
   bytes(): Buffer | null {
     const length = this.length()
     return length < 0 ? null : this.slice(length)

@@ -6,12 +6,12 @@ const INITIAL_BUFFER_BYTES = 4096
 /** If the write buffer grows beyond this size, it is not reused for the next message. */
 const KEPT_BYTES_MAX = 256 * 1024
 
-/** Longer byte values skip the write buffer, and are copied only once, by `moveTo` or `toBuffer`. */
+/** Byte values longer than this bypass the write buffer, so that they are copied only once. */
 const COPIED_BYTES_MAX = 512
 
 const STRING_BYTES_MAX = 0x7fff
 
-/** Limit for all error texts of a response. Each of very many items can fail with a text quoting a long name. */
+/** The limit for all error texts of one response, because thousands of items can each fail with a long text. */
 const ERROR_TEXTS_LENGTH_MAX = 64 * 1024
 
 /** Writes Kafka's primitive types. One instance is reused for many messages. */
@@ -103,7 +103,7 @@ export class WireWriter {
     if (value !== null) this.raw(value)
   }
 
-  /** Like `bytes`, without the length. */
+  /** Writes bytes without a length prefix. They must not change before `moveTo` or `toBuffer`. */
   raw(value: Buffer): void {
     if (value.length <= COPIED_BYTES_MAX) {
       this.#ensureCapacity(value.length).set(value, this.#at)
@@ -115,7 +115,7 @@ export class WireWriter {
     this.#insertedBytes += value.length
   }
 
-  /** Like `raw`, for memory from `Output.take`, which can be sent without a copy. */
+  /** Writes bytes without a length prefix or a copy. They must come from `Output.take`. */
   rawUncopied(value: Buffer): void {
     this.raw(value)
     if (value.length >= UNCOPIED_BYTES_MIN) this.#uncopied.push(value)

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { randomBelow } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import type { AssignedTopic, Assignor, Subscriber } from './assignor.ts'
-import { countOf, NO_PARTITIONS, without } from './partition-sets.ts'
+import { NO_PARTITIONS, partitionCountOf, withoutPartitions } from './partition-sets.ts'
 import { assignRanges } from './range-assignor.ts'
 import { assignUniformly } from './uniform-assignor.ts'
 
@@ -33,7 +33,8 @@ function assigned(assign: Assignor, before: Subscriber[], topics: Topics): Subsc
 
 function moves(before: Subscriber[], after: Subscriber[]): number {
   return before.reduce(
-    (sum, { target }, at) => sum + countOf(without(target, after[at]?.target ?? NO_PARTITIONS)),
+    (sum, { target }, at) =>
+      sum + partitionCountOf(withoutPartitions(target, after[at]?.target ?? NO_PARTITIONS)),
     0,
   )
 }
@@ -42,7 +43,7 @@ function assertEven(members: Subscriber[], seed: number): void {
   for (const { target } of members)
     for (const other of members)
       if (other.declared.topics.some((id) => target.has(id)))
-        assert.ok(countOf(target) <= countOf(other.target) + 1, `seed ${seed}`)
+        assert.ok(partitionCountOf(target) <= partitionCountOf(other.target) + 1, `seed ${seed}`)
 }
 
 describe('the uniform assignor', () => {

@@ -24,13 +24,13 @@ import {
 } from '../groups/group-requests.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription, savedMember } from './consumer-member.ts'
 import type { ConsumerMemberSet } from './consumer-member-set.ts'
-import { filtered, type Partitions, partitionsFrom } from './partition-sets.ts'
+import { filterPartitions, type Partitions, partitionsFrom } from './partition-sets.ts'
 import type { ConsumerGroupOwner, Reconciler, SavedGroup } from './reconciler.ts'
 
 /** The name of the Kafka Streams assignor, whose members need more than a partition list as their assignment. */
 const STREAMS_ASSIGNOR = 'stream'
 
-/** With this assignor, librdkafka copies a member's user data into assignments, but never reads it there. */
+/** The assignor whose assignments may carry user data that can be dropped, because librdkafka never reads it. */
 const COOPERATIVE_ASSIGNOR = 'cooperative-sticky'
 
 type Topics = Pick<ConsumerGroupOwner, 'topicOf'>
@@ -178,7 +178,7 @@ export function convertClassicGroup(group: ClassicGroup, topics: Topics): SavedG
   if (protocolType !== CONSUMER_PROTOCOL_TYPE || !isPlain) return undefined
   const taken = new Set<string>()
   const take = (named: NamedPartitions): Partitions =>
-    filtered(
+    filterPartitions(
       partitionsByTopicId(topics, named),
       (id, partition) => taken.size < taken.add(`${id} ${partition}`).size,
     )

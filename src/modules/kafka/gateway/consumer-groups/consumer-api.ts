@@ -19,7 +19,7 @@ import { type Partitions, partitionsFrom } from './partition-sets.ts'
 
 export const topicPartitions = array(struct({ topicId: uuid, partitions: array(int32) }))
 
-/** In a request, null and -1 mean that a field is unchanged. */
+/** Kafka's ConsumerGroupHeartbeat API (KIP-848). In a request, null and -1 mean that a field is unchanged. */
 export const ConsumerGroupHeartbeat = defineApi({
   key: 68,
   name: 'ConsumerGroupHeartbeat',

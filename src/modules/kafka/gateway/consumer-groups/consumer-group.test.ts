@@ -9,12 +9,12 @@ import type { AssignedTopic } from './assignor.ts'
 import { ConsumerGroup, Epoch } from './consumer-group.ts'
 import type { ConsumerMember, Subscription } from './consumer-member.ts'
 import {
-  countOf,
   NO_PARTITIONS,
   overlap,
   type Partitions,
+  partitionCountOf,
   partitionsFrom,
-  without,
+  withoutPartitions,
 } from './partition-sets.ts'
 import type { ConsumerGroupOwner } from './reconciler.ts'
 import { membersIn, recordsOf } from './stored-members.ts'
@@ -239,7 +239,7 @@ describe('ConsumerGroup', () => {
         (sum, name) => sum + scene.topicOf(name).count,
         0,
       )
-      const read = clients.reduce((sum, { reading }) => sum + countOf(reading), 0)
+      const read = clients.reduce((sum, { reading }) => sum + partitionCountOf(reading), 0)
       assert.deepEqual([scene.group.state, scene.group.size, read], ['Stable', 5, wanted], `seed ${seed}`)
       const { generation } = scene.group
       scene.restart()
@@ -276,7 +276,7 @@ describe('ConsumerGroup', () => {
       scene.pass(1000)
     }
     other.beat()
-    assert.deepEqual([scene.departures, countOf(other.reading)], [['rebalance timeout'], 15])
+    assert.deepEqual([scene.departures, partitionCountOf(other.reading)], [['rebalance timeout'], 15])
   })
 
   it('keeps the partitions of a static member for its next process', () => {
@@ -287,6 +287,6 @@ describe('ConsumerGroup', () => {
     client.restart(false, false)
     scene.restart()
     scene.settle()
-    assert.deepEqual([client.generation, without(reading, client.reading).size], [generation, 0])
+    assert.deepEqual([client.generation, withoutPartitions(reading, client.reading).size], [generation, 0])
   })
 })

@@ -5,13 +5,13 @@ import type { CommitClaim, GenerationClaim, GroupError, MemberIdentity } from '.
 import { ClassicMemberAdapter } from './classic-member-adapter.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription } from './consumer-member.ts'
 import type { ConsumerMemberSet } from './consumer-member-set.ts'
-import { areSame, NO_PARTITIONS, type Partitions, without } from './partition-sets.ts'
+import { areSame, NO_PARTITIONS, type Partitions, withoutPartitions } from './partition-sets.ts'
 import { type ConsumerGroupOwner, Reconciler, type SavedGroup } from './reconciler.ts'
 
 /** Special member epochs in heartbeats. A static member leaves with `AWAY` if it will return. */
 export const Epoch = { JOIN: 0, LEAVE: -1, AWAY: -2 } as const
 
-/** Estimated memory per partition, for its target, its assignment and its owner entry. */
+/** Estimated memory per partition, for its entries in the target, assignment and holder maps. */
 const PARTITION_BYTES = 48
 
 export type HeartbeatError =
@@ -99,7 +99,7 @@ export class ConsumerGroup implements CoordinatedGroup {
     return 'NONE'
   }
 
-  /** Checks an offset commit. An anonymous transactional one always passes: older producers name no member. */
+  /** Checks an offset commit. A transactional commit without a member id passes: older producers send none. */
   checkCommit(claim: CommitClaim, _nowMs: number, isTransactional: boolean): GroupError {
     if (isTransactional && isAnonymous(claim)) return 'NONE'
     const member = this.members.identify(claim)
@@ -131,13 +131,13 @@ export class ConsumerGroup implements CoordinatedGroup {
     const known = this.members.find(beat)
     const namesake = this.members.get(memberId)
     if (namesake && namesake !== known) return 'FENCED_INSTANCE_ID'
-    // A classic static member stops without sending a leave, so it can be replaced although it is not away.
+    // Let a new process replace a classic static member at any time, because such a member sends no leave.
     if (!known || known.isAway || isClassic(known))
       return this.reconciler.add(memberId, declared, nowMs, known)
     return namesake ?? 'UNRELEASED_INSTANCE_ID'
   }
 
-  /** Returns the sender of a heartbeat, or why it is fenced. An older epoch is valid if only responses were lost. */
+  /** Returns a heartbeat's sender, or why it is fenced. An older epoch passes if the member only missed responses. */
   #validatedMember(beat: MemberHeartbeat): ConsumerMember | HeartbeatError {
     const { epoch, owned = NO_PARTITIONS } = beat
     const member = this.members.identify(beat)
@@ -145,7 +145,8 @@ export class ConsumerGroup implements CoordinatedGroup {
     if (isClassic(member)) return 'UNKNOWN_MEMBER_ID'
     if (member.isAway || epoch > member.epoch || epoch < member.knownEpoch) return 'FENCED_MEMBER_EPOCH'
     const ownsOthers =
-      epoch < member.epoch && without(without(owned, member.assigned), member.revoking).size > 0
+      epoch < member.epoch &&
+      withoutPartitions(withoutPartitions(owned, member.assigned), member.revoking).size > 0
     return ownsOthers ? 'FENCED_MEMBER_EPOCH' : member
   }
 

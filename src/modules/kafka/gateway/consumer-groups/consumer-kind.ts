@@ -51,7 +51,7 @@ class ConsumerGroupPersistence implements ConsumerGroupOwner {
     this.#live = live
     this.#loggedEpoch = generation
     this.group = new ConsumerGroup(this, live.nowMs, { epoch: generation, members: membersIn(members) })
-    for (const member of this.group.members.all) live.listed.put(member)
+    for (const member of this.group.members.all) live.listed.registerMember(member)
     this.#publishAssignments()
   }
 
@@ -68,7 +68,7 @@ class ConsumerGroupPersistence implements ConsumerGroupOwner {
   }
 
   joined(member: ConsumerMember): void {
-    this.#live.listed.put(member)
+    this.#live.listed.registerMember(member)
   }
 
   left(member: ConsumerMember, why: LeaveReason): void {

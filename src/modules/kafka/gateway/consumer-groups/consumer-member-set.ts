@@ -48,8 +48,8 @@ export class ConsumerMemberSet {
     this.#byId.set(member.id, member)
     if (instanceId !== null) this.#byInstance.set(instanceId, member)
     this.#updateCounts(member, 1)
-    this.hold(member, member.assigned)
-    this.hold(member, member.revoking)
+    this.recordHolder(member, member.assigned)
+    this.recordHolder(member, member.revoking)
   }
 
   delete(member: ConsumerMember): void {
@@ -72,7 +72,7 @@ export class ConsumerMemberSet {
     return this.#holders.get(topicId)?.get(partition)
   }
 
-  hold(member: ConsumerMember, free: Partitions): void {
+  recordHolder(member: ConsumerMember, free: Partitions): void {
     const holder = { member, sinceEpoch: member.epoch }
     for (const [topicId, partitions] of free) {
       const holders = this.#holders.get(topicId) ?? new Map<number, PartitionHolder>()

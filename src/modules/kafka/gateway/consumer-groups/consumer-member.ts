@@ -5,8 +5,8 @@ import { NO_PARTITIONS, type Partitions } from './partition-sets.ts'
 export const NEVER = Number.POSITIVE_INFINITY
 
 /**
- * What a member declares. `topics` includes `pattern` matches; only classic members have `protocols` and their own
- * session timeout.
+ * A member's subscription. `topics` includes the `pattern` matches. Only members of the classic protocol have
+ * `protocols` and their own session timeout.
  */
 export interface Subscription extends MemberDeclaration {
   readonly rackId: string | null

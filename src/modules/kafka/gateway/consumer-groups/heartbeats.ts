@@ -71,7 +71,7 @@ export class HeartbeatHandler {
     const denial =
       moreBytes > 0 && this.#coordinator.sizeDenial((live?.group.members.bytes ?? 0) + moreBytes, moreBytes)
     if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
-    return this.#applyHeartbeat(this.#require(name), request, declared)
+    return this.#applyHeartbeat(this.#requireGroup(name), request, declared)
   }
 
   #find(name: string): LiveConsumerGroup | undefined {
@@ -80,7 +80,7 @@ export class HeartbeatHandler {
   }
 
   /** Returns a live group, or throws UNKNOWN_MEMBER_ID. Kafka's GROUP_ID_NOT_FOUND would stop the client. */
-  #require(name: string): LiveConsumerGroup {
+  #requireGroup(name: string): LiveConsumerGroup {
     const live = this.#find(name)
     if (!live) throw refusalOf('UNKNOWN_MEMBER_ID')
     return live
@@ -108,16 +108,16 @@ export class HeartbeatHandler {
     if (typeof member === 'string') throw refusalOf(member)
     live.listed.recordHeartbeat(member)
     const assignment = member.hasConfirmed ? null : { topics: toWire(member.assigned) }
-    return { memberId, epoch: member.epoch, heartbeatMs: this.#intervalOf(live, member), assignment }
+    return { memberId, epoch: member.epoch, heartbeatMs: this.#heartbeatIntervalOf(live, member), assignment }
   }
 
-  #intervalOf(
+  #heartbeatIntervalOf(
     { group: { reconciler, size }, name, nowMs }: LiveConsumerGroup,
     member: ConsumerMember,
   ): number {
     const usualMs = groupSettingsOf(this.#parts, name).consumerHeartbeatMs
-    // Keep the usual interval: librdkafka disconnects if a heartbeat takes longer than the interval. If that loses an
-    // OffsetFetch during a revocation, the revocation never ends.
+    // Keep the usual interval: librdkafka disconnects if a heartbeat takes longer than the interval. If that drops an
+    // OffsetFetch while it gives up partitions, it hangs forever.
     if (isLibrdkafka(member.declared) && member.assigned.size + member.revoking.size > 0) return usualMs
     if (reconciler.isAtTarget(member) && nowMs >= reconciler.assignedMs + usualMs) return usualMs
     return Math.min(usualMs, Math.max(QUICK_HEARTBEAT_MS, size * QUICK_MS_PER_MEMBER))
@@ -125,18 +125,18 @@ export class HeartbeatHandler {
 
   #leave(name: string, request: Request): Response {
     const { epoch, memberId } = request
-    const live = this.#require(name)
+    const live = this.#requireGroup(name)
     const error = live.group.leave(request, epoch, live.nowMs)
     this.#coordinator.changed(live)
     if (error !== 'NONE') throw refusalOf(error)
     return { memberId, epoch }
   }
 
-  /** Removes a member of a paused group, after a normal revocation so that it commits. It then retries to join. */
+  /** Removes a member of a paused group, after it has revoked its partitions and committed. It then tries to rejoin. */
   #removeFromPausedGroup(name: string, request: Request, declared: Subscription): Response {
     if (request.epoch === Epoch.JOIN)
       throw new Refusal(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, 'the group is paused')
-    const live = this.#require(name)
+    const live = this.#requireGroup(name)
     const response = this.#applyHeartbeat(live, request, { ...declared, topics: [] })
     const member = live.group.members.find(request)
     if (member?.assigned.size || member?.revoking.size) return response
@@ -159,11 +159,11 @@ export class HeartbeatHandler {
       moreBytes,
     })
     if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
-    if (known) this.#convert(known, declared)
+    if (known) this.#convertClassicGroup(known, declared)
     return live ?? this.#coordinator.open(name, CONSUMER_GROUPS)
   }
 
-  /** Checks the feature level for KIP-848. ApiVersions always lists the call, or librdkafka would wait silently. */
+  /** Refuses KIP-848 below its feature level. ApiVersions still lists the call, or librdkafka would wait silently. */
   #requireConsumerProtocol(name: string, declared: Subscription): void {
     try {
       this.#parts.broker.store.features.use(CONSUMER_PROTOCOL)
@@ -177,7 +177,7 @@ export class HeartbeatHandler {
   }
 
   /** Converts the stored members of a classic group to a KIP-848 consumer group. */
-  #convert(live: LiveGroup, declared: Subscription): void {
+  #convertClassicGroup(live: LiveGroup, declared: Subscription): void {
     if (!live.is(CLASSIC_GROUPS) || live.group.state === 'Empty') return
     const saved = convertClassicGroup(live.group, { topicOf: (topic) => assignableTopic(this.#parts, topic) })
     if (!saved) {
@@ -201,7 +201,7 @@ function refusalOf(error: HeartbeatError): Refusal {
 
 function checkHeartbeat(request: Request, caller: KafkaCaller): void {
   const { assignor, epoch, names } = request
-  const problem = problemOf(request, caller.version)
+  const problem = heartbeatProblemOf(request, caller.version)
   if (problem) throw new Refusal(ErrorCode.INVALID_REQUEST, problem)
   if (epoch < 0) return
   if (assignor !== null && !Object.hasOwn(ASSIGNORS, assignor))
@@ -214,7 +214,7 @@ function checkHeartbeat(request: Request, caller: KafkaCaller): void {
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${denied}`)
 }
 
-function problemOf(request: Request, version: number): string | undefined {
+function heartbeatProblemOf(request: Request, version: number): string | undefined {
   const { epoch, instanceId, memberId, names, owned, pattern, rebalanceTimeoutMs } = request
   const mayLackId = version === 0 && epoch === Epoch.JOIN
   if ((memberId === '' && !mayLackId) || memberId.length > MEMBER_ID_LENGTH_MAX)

@@ -3,7 +3,7 @@ export type Partitions = ReadonlyMap<string, readonly number[]>
 
 export const NO_PARTITIONS: Partitions = new Map()
 
-export function filtered(
+export function filterPartitions(
   all: Partitions,
   keeps: (topicId: string, partition: number) => boolean,
 ): Partitions {
@@ -15,22 +15,25 @@ export function filtered(
   return result
 }
 
-export function without(all: Partitions, others: Partitions): Partitions {
+export function withoutPartitions(all: Partitions, others: Partitions): Partitions {
   if (all.size === 0 || all === others) return NO_PARTITIONS
   if (others.size === 0) return all
   const sets = new Map([...all.keys()].map((topicId) => [topicId, new Set(others.get(topicId))]))
-  return filtered(all, (topicId, partition) => !sets.get(topicId)?.has(partition))
+  return filterPartitions(all, (topicId, partition) => !sets.get(topicId)?.has(partition))
 }
 
 export function overlap(one: Partitions, other: Partitions): boolean {
-  return countOf(without(one, other)) < countOf(one)
+  return partitionCountOf(withoutPartitions(one, other)) < partitionCountOf(one)
 }
 
 export function areSame(one: Partitions, other: Partitions): boolean {
-  return one === other || (countOf(one) === countOf(other) && without(one, other).size === 0)
+  return (
+    one === other ||
+    (partitionCountOf(one) === partitionCountOf(other) && withoutPartitions(one, other).size === 0)
+  )
 }
 
-export function countOf(all: Partitions): number {
+export function partitionCountOf(all: Partitions): number {
   let count = 0
   for (const { length } of all.values()) count += length
   return count

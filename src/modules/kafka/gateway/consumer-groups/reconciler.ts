@@ -14,12 +14,12 @@ import {
 import { ConsumerMemberSet } from './consumer-member-set.ts'
 import {
   areSame,
-  filtered,
+  filterPartitions,
   NO_PARTITIONS,
   overlap,
   type Partitions,
   partitionsFrom,
-  without,
+  withoutPartitions,
 } from './partition-sets.ts'
 import { assignRanges } from './range-assignor.ts'
 import { assignUniformly } from './uniform-assignor.ts'
@@ -29,9 +29,9 @@ export const ASSIGNORS = { uniform: assignUniformly, range: assignRanges } as co
   Assignor
 >
 
-/** Target recomputation pauses 1 ms per this many partitions and subscriptions, so large groups batch changes. */
+/** The pause between assignment runs grows by 1 ms per this many partitions and subscriptions, to batch changes. */
 const ITEMS_PER_MS = 100
-const ITEMS_PER_MEMBER = 10
+const PAUSE_ITEMS_PER_MEMBER = 10
 const PAUSE_MS_MAX = 1000
 
 export interface ConsumerGroupOwner {
@@ -62,7 +62,7 @@ export class Reconciler {
   /** The group epoch. It rises with each change of members, subscriptions or target assignments. */
   epoch: number
   targetEpoch: number
-  /** When `targetEpoch` last rose. */
+  /** The time at which the target assignment last got a new epoch. */
   assignedMs = Number.NEGATIVE_INFINITY
   /** The total partition count of the subscribed topics. */
   partitionCount = 0
@@ -88,9 +88,9 @@ export class Reconciler {
     return votesFor('range') > votesFor('uniform') ? 'range' : 'uniform'
   }
 
-  /** The minimum pause between two passes over the whole group. It grows with the group's size. */
+  /** The minimum time between two recomputations of the target assignments. It grows with the group's size. */
   get pauseMs(): number {
-    let items = this.partitionCount + this.members.size * ITEMS_PER_MEMBER
+    let items = this.partitionCount + this.members.size * PAUSE_ITEMS_PER_MEMBER
     for (const count of this.members.subscribed.values()) items += count
     return Math.min(Math.floor(items / ITEMS_PER_MS), PAUSE_MS_MAX)
   }
@@ -152,9 +152,9 @@ export class Reconciler {
   /** Moves a member towards its target. @param owned the partitions that it reports, if the request has them */
   advance(member: ConsumerMember, owned: Partitions | undefined, nowMs: number): void {
     if (!this.#endRevocation(member, owned)) return
-    const surplus = without(member.assigned, member.target)
+    const surplus = withoutPartitions(member.assigned, member.target)
     if (surplus.size > 0) {
-      this.#setAssigned(member, without(member.assigned, surplus))
+      this.#setAssigned(member, withoutPartitions(member.assigned, surplus))
       member.revoking = surplus
       member.dueMs = nowMs + member.declared.rebalanceTimeoutMs
       if (!this.#endRevocation(member, owned)) return
@@ -163,7 +163,7 @@ export class Reconciler {
     member.epoch = this.targetEpoch
     const free = this.#freeTargetPartitions(member)
     if (free.size === 0) return
-    this.members.hold(member, free)
+    this.members.recordHolder(member, free)
     this.#setAssigned(member, partitionsFrom([...member.assigned, ...free]))
   }
 
@@ -171,7 +171,9 @@ export class Reconciler {
   canAdvance(member: ConsumerMember): boolean {
     const { assigned, revoking, target } = member
     return (
-      revoking.size > 0 || without(assigned, target).size > 0 || this.#freeTargetPartitions(member).size > 0
+      revoking.size > 0 ||
+      withoutPartitions(assigned, target).size > 0 ||
+      this.#freeTargetPartitions(member).size > 0
     )
   }
 
@@ -234,7 +236,7 @@ export class Reconciler {
 
   #freeTargetPartitions({ assigned, target }: ConsumerMember): Partitions {
     if (assigned === target) return NO_PARTITIONS
-    return filtered(target, (topicId, partition) => !this.members.holderOf(topicId, partition))
+    return filterPartitions(target, (topicId, partition) => !this.members.holderOf(topicId, partition))
   }
 
   /** Sets a member's assignment. It reuses the target object if equal, so that heartbeats can compare by identity. */

@@ -37,7 +37,7 @@ export function recordsOf(members: Iterable<readonly [id: string, SavedMember | 
   ).join('')
 }
 
-/** @throws MqError badBody */
+/** Decodes the stored members of a consumer group. @throws MqError badBody */
 export function membersIn(text: string): SavedMember[] {
   return Array.from(records.decode(text), ([id, state]) => ({
     ...state,

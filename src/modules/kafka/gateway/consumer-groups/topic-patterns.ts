@@ -15,17 +15,17 @@ const SCAN_INTERVAL_MS = 1000
 /** Maximum number of cached pattern results. The least recently used one is evicted first. */
 const PATTERNS_MAX = 256
 
-interface Scan {
+interface PatternScan {
   readonly version: string
   readonly matches: Promise<readonly string[]>
-  /** When the scan ended. Infinity while it is running. */
+  /** When matching the pattern against all topics ended. Infinity while that is running. */
   endedMs: number
 }
 
 /** Finds the topics that match a subscription's regular expression. Members with one pattern share the result. */
 export class TopicPatterns {
   readonly #broker: Broker
-  readonly #scans = new Map<string, Scan>()
+  readonly #scans = new Map<string, PatternScan>()
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -41,16 +41,16 @@ export class TopicPatterns {
     const known = this.#scans.get(pattern)
     const isFresh =
       known && (known.version === version || host.clock.monoMs() < known.endedMs + SCAN_INTERVAL_MS)
-    const scan = isFresh ? known : this.#begin(pattern, version)
+    const scan = isFresh ? known : this.#beginScan(pattern, version)
     setNewest(this.#scans, pattern, scan, PATTERNS_MAX)
     return scan.matches
   }
 
-  #begin(pattern: string, version: string): Scan {
+  #beginScan(pattern: string, version: string): PatternScan {
     const matches = this.#match(compilePattern(pattern)).finally(() => {
       scan.endedMs = this.#broker.host.clock.monoMs()
     })
-    const scan: Scan = { version, matches, endedMs: Number.POSITIVE_INFINITY }
+    const scan: PatternScan = { version, matches, endedMs: Number.POSITIVE_INFINITY }
     return scan
   }
 

@@ -10,7 +10,7 @@ interface MemberLoad {
   readonly team: EqualSubscribers
   readonly held: Map<SubscribedTopic, number[]>
   load: number
-  /** The member's index in the sorted list of its `EqualSubscribers`. */
+  /** The member's index in the load-sorted list of the members with the same subscription. */
   at: number
 }
 
@@ -79,7 +79,7 @@ class EqualSubscribers {
     for (const [at, seat] of this.#members.sort((a, b) => a.load - b.load).entries()) seat.at = at
   }
 
-  /** Changes a member's load by one. The list stays sorted by a swap with the farthest member of equal load. */
+  /** Changes a member's partition count by one, and keeps the member list sorted by count with a single swap. */
   changeLoad(seat: MemberLoad, by: 1 | -1): void {
     const seats = this.#members
     let at = seat.at

@@ -21,7 +21,7 @@ export class BatchMemory {
     return this.at + bytes <= this.buffer.length
   }
 
-  /** Switches to a new buffer of at least this size. */
+  /** Switches to a new buffer with room for at least `bytes`. */
   renew(bytes: number): void {
     this.buffer = this.#output.take(bytes)
     this.at = 0

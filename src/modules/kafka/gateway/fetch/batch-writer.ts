@@ -28,9 +28,9 @@ const COMMIT_CONTENT = Buffer.from([8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 0, 0, 0])
 export interface BatchTarget {
   readonly policy: TopicPolicy
   readonly pieces: Buffer[]
-  /** Total size of `pieces`. */
+  /** Total size of the batch buffers collected so far. */
   bytes: number
-  /** Offset after the last record. */
+  /** The partition offset after the last record written. */
   writtenEnd: number
   /** Whether a record with this offset may be written next. */
   canContinueAt(offset: number): boolean
@@ -98,7 +98,7 @@ export class BatchWriter {
   count = 0
   /** Stored size of the messages that the last `write` consumed. */
   consumedBytes = 0
-  /** Size of the last written item if it was a batch stored whole; otherwise 0. */
+  /** Size of the last batch written if it was copied as stored; 0 if it was built from single messages. */
   wholeBytes = 0
   /** Whether `write` stopped at a stored batch that must be unpacked into single messages for this client. */
   needsSingles = false
@@ -114,7 +114,7 @@ export class BatchWriter {
   #controlContent: Buffer | undefined
   #batchAt = 0
   #pieceAt = 0
-  /** The bytes that the limits allow for the next record. `#expectedBytes` estimates all remaining records. */
+  /** The size limit for the next record. `#expectedBytes` is the estimated size of all remaining records. */
   #allowedBytes = 0
   #expectedBytes = 0
 
@@ -147,7 +147,7 @@ export class BatchWriter {
   }
 
   /**
-   * Copies a stored batch, and sets its offset and epoch (outside the CRC). Clients skip records before their offset.
+   * Copies a stored batch whole, and sets its base offset and leader epoch, which the CRC does not cover.
    * @returns the written size; 0 if the batch is left out
    */
   #addWholeBatch(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
@@ -181,7 +181,7 @@ export class BatchWriter {
 
   /** Writes a single message as a record. @returns the written size; 0 if it exceeds the limit */
   #addMessage(target: BatchTarget, memory: BatchMemory, policy: TopicPolicy): number {
-    const contentBytes = this.#read(policy)
+    const contentBytes = this.#readMessage(policy)
     this.#recordHeader.leaderEpoch = target.leaderEpochOf(this.#scan.queueOffset, this.#scan.physicalOffset)
     const joinedBytes = this.#bytesInOpenBatch(contentBytes)
     const isJoining = joinedBytes > 0 && memory.hasRoomFor(joinedBytes)
@@ -197,7 +197,7 @@ export class BatchWriter {
   }
 
   /** Reads the current message. @returns the size of its key, value and headers */
-  #read(policy: TopicPolicy): number {
+  #readMessage(policy: TopicPolicy): number {
     const own = this.#recordHeader
     const scan = this.#scan
     const mark = this.#mark
@@ -226,7 +226,7 @@ export class BatchWriter {
     if (own.leaderEpoch !== header.leaderEpoch) return 0
     const offsetDelta = own.baseOffset - header.baseOffset
     const timeDelta = own.baseMs - header.baseMs
-    // Clients derive a record's sequence from its offset, and its append time from the batch, so both must fit.
+    // Start a new batch if the sequence or the append time does not fit, because clients derive both from the batch.
     if (own.producerId >= 0 && own.baseSequence !== header.baseSequence + offsetDelta) return 0
     const timeDeltaMax = (own.attributes & BatchFlag.APPEND_TIME) === 0 ? DELTA_MAX : 0
     if (offsetDelta > DELTA_MAX || Math.abs(timeDelta) > timeDeltaMax) return 0
@@ -256,7 +256,7 @@ export class BatchWriter {
     const { buffer } = memory
     const timeDelta = timeMs - header.baseMs
     const offsetDelta = offset - header.baseOffset
-    let at = putVarint(buffer, memory.at, lengthOf(contentBytes, timeDelta, offsetDelta))
+    let at = putVarint(buffer, memory.at, recordLengthOf(contentBytes, timeDelta, offsetDelta))
     buffer[at++] = 0
     at = putVarint(buffer, putVarint(buffer, at, timeDelta), offsetDelta)
     if (this.#controlContent) memory.at = at + this.#controlContent.copy(buffer, at)
@@ -291,11 +291,11 @@ export class BatchWriter {
 }
 
 /** Computes the `length` field of a Kafka record. */
-function lengthOf(contentBytes: number, timeDelta: number, offsetDelta: number): number {
+function recordLengthOf(contentBytes: number, timeDelta: number, offsetDelta: number): number {
   return 1 + varintBytes(timeDelta) + varintBytes(offsetDelta) + contentBytes
 }
 
 function recordBytes(contentBytes: number, timeDelta: number, offsetDelta: number): number {
-  const length = lengthOf(contentBytes, timeDelta, offsetDelta)
+  const length = recordLengthOf(contentBytes, timeDelta, offsetDelta)
   return varintBytes(length) + length
 }

@@ -70,7 +70,7 @@ export function fetchApiFamily(given: GatewayParts, coordinator: GroupCoordinato
 }
 
 function refusalOf(request: FetchRequest, errorCode: number): Draft<FetchResponse> {
-  // This code makes the client send a full fetch, which then gets the real error for all its partitions.
+  // FETCH_SESSION_ID_NOT_FOUND makes the client send a full fetch, which gets the real error for each partition.
   if (isIncremental(request)) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
   return {
     topics: request.topics.map(({ partitions, topic, topicId }) => ({

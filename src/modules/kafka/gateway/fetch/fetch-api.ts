@@ -15,7 +15,7 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 
-/** The schema type for record batches. It writes several `BatchMemory` pieces as one field, and reads one. */
+/** The schema type for a response's record batches. It writes a list of buffers as one field, and reads one buffer. */
 export const batches: Type<readonly Buffer[]> = {
   fallback: [],
   read: (reader) => {

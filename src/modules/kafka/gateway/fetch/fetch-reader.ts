@@ -18,16 +18,16 @@ export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
 /** Minimum size of one read. The overhead of a smaller read would outweigh its records. */
 const READ_BYTES_MIN = 16 * 1024
 
-/** A partition's round-robin read has room for this many stored batches. Large pieces are sent without a copy. */
+/** In a round-robin fetch, each partition may read at least this many whole batches before the next one's turn. */
 const BATCHES_PER_ROUND = 12
 
-/** While quotas exist, one read returns at most as many messages as a RocketMQ pull. */
+/** While quotas are configured, a read returns at most this many messages, like a RocketMQ pull. */
 export const QUOTA_COUNT_MAX = 32
 
 /** Clients that use an older version of Fetch do not know zstd. */
 const ZSTD_VERSION_MIN = 10
 
-/** What all fetches of a gateway share. */
+/** The dependencies that all fetches of a gateway share. */
 export interface FetchReaderParts extends GatewayParts {
   readonly writer: BatchWriter
   readonly random: Random
@@ -81,7 +81,7 @@ export class FetchReader {
    */
   async read(partitions: readonly FetchedPartition[]): Promise<void> {
     const isTakingTurns = this.#request.maxBytes > this.#bytesMax()
-    let open = isTakingTurns ? this.#rotated(partitions) : partitions
+    let open = isTakingTurns ? this.#rotatedPartitions(partitions) : partitions
     if (this.#connection.room?.isTight && open[0]) await this.#awaitMemory(open[0])
     while (open.length > 0) {
       const shareBytes = (this.#bytesMax() - this.bytes) / (isTakingTurns ? open.length : 1)
@@ -117,7 +117,7 @@ export class FetchReader {
     return true
   }
 
-  #rotated(partitions: readonly FetchedPartition[]): readonly FetchedPartition[] {
+  #rotatedPartitions(partitions: readonly FetchedPartition[]): readonly FetchedPartition[] {
     if (partitions.length < 2) return partitions
     const first = this.#parts.random.u32() % partitions.length
     return [...partitions.slice(first), ...partitions.slice(0, first)]
@@ -147,14 +147,14 @@ export class FetchReader {
         broker.counters.loadMsMax = Math.max(broker.counters.loadMsMax, loadMs)
       }
     } catch (error) {
-      await this.#failed(partition, error)
+      await this.#handleReadError(partition, error)
     }
     if (partition.isFull || partition.errorCode !== ErrorCode.NONE) this.isComplete = true
   }
 
-  async #failed(partition: FetchedPartition, error: unknown): Promise<void> {
+  async #handleReadError(partition: FetchedPartition, error: unknown): Promise<void> {
     const { bytes, of, queue } = partition
-    // NotLoadedError is possible here, because finding the epoch of an offset gap can need the record after the gap.
+    // NotLoadedError can occur here: the leader epoch of missing offsets may require reading the record after them.
     const failure = error instanceof NotLoadedError ? bytes === 0 && (await error.loaded) : { error }
     const errorCode = failure && unreadableCode(this.#parts, of.topic, queue.queueId, failure.error)
     if (errorCode && bytes === 0) partition.errorCode = errorCode

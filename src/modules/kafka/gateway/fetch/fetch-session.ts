@@ -7,7 +7,7 @@ import { READ_COMMITTED } from './readable.ts'
 import { SessionPartition, type SessionTopic } from './session-partition.ts'
 import type { TopicStamp } from './topic-stamp.ts'
 
-/** Estimated memory per topic, and below per partition, of a fetch session. */
+/** Estimated memory per topic of a fetch session. `PARTITION_BYTES` is the same per partition. */
 const TOPIC_BYTES = 1024
 const PARTITION_BYTES = 384
 
@@ -56,8 +56,8 @@ export class FetchSession {
 
   /** Starts a fetch: applies the partitions that the request adds, changes or removes. */
   begin({ forgottenTopics, isolationLevel, topics }: FetchRequest): void {
-    for (const topic of topics) if (topic.partitions.length > 0) this.#update(topic)
-    for (const topic of forgottenTopics) this.#forget(this.#keyOf(topic), topic.partitions)
+    for (const topic of topics) if (topic.partitions.length > 0) this.#applyRequestedTopic(topic)
+    for (const topic of forgottenTopics) this.#removePartitions(this.#keyOf(topic), topic.partitions)
     const isCommitted = isolationLevel === READ_COMMITTED
     if (isCommitted !== this.#isReadCommitted)
       for (const topic of this.#topics.values()) markPartitionsChanged(topic)
@@ -115,11 +115,11 @@ export class FetchSession {
   }
 
   close(): void {
-    for (const [key, { partitions }] of this.#topics) this.#forget(key, partitions.keys())
+    for (const [key, { partitions }] of this.#topics) this.#removePartitions(key, partitions.keys())
     this.#untaken = []
   }
 
-  #update(given: FetchRequest['topics'][number]): void {
+  #applyRequestedTopic(given: FetchRequest['topics'][number]): void {
     const topic = this.#topics.get(this.#keyOf(given)) ?? this.#addTopic(given)
     for (const wanted of given.partitions) {
       let partition = topic.partitions.get(wanted.partition)
@@ -148,7 +148,7 @@ export class FetchSession {
     return topic
   }
 
-  #forget(key: string, numbers: Iterable<number>): void {
+  #removePartitions(key: string, numbers: Iterable<number>): void {
     const topic = this.#topics.get(key)
     if (!topic) return
     for (const number of numbers) {

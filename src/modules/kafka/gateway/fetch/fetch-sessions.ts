@@ -109,7 +109,7 @@ export class FetchSessions {
     this.#bytes += session.bytes
   }
 
-  /** @returns whether a session of this size fits, after the eviction of unused ones */
+  /** Evicts unused fetch sessions to free memory. @returns whether a session of this size fits then */
   #makeRoom(sessionBytes: number, addedBytes: number): boolean {
     if (sessionBytes > this.#bytesMax * SESSION_SHARE) return false
     while (this.#bytes + addedBytes > this.#bytesMax) {

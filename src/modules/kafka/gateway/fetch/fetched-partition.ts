@@ -31,16 +31,16 @@ export class FetchedPartition implements BatchTarget {
   readonly bytesMax: number
   readonly pieces: Buffer[] = []
   bytes = 0
-  /** Offset after the last record in `pieces`. */
+  /** Offset after the last record written to the response. */
   writtenEnd: number
   /** Offset of the next read. It is beyond `writtenEnd` if the offsets between them have no record. */
   next: number
   /** Whether this response can take no more records of the partition. */
   isFull = false
   errorCode: number = ErrorCode.NONE
-  /** Offset of the first transactional record in `pieces`, by producer id. */
+  /** Offset of each producer's first transactional record in the response, by producer id. */
   #firstOffsets: Map<number, number> | undefined
-  /** Aborted transactions by marker offset. Collected at each read, as the broker drops them with their records. */
+  /** The aborted transactions to report, by marker offset. Collected at each read, before retention can drop them. */
   #abortedRanges: Map<number, AbortedRange> | undefined
   readonly #broker: Broker
   /** The leader epoch of the offset before `next`, if that offset has no record. */
@@ -67,7 +67,7 @@ export class FetchedPartition implements BatchTarget {
     return this.#broker.policies.of(this.of.topic.name)
   }
 
-  /** Refuses an offset gap after transactional records: it may hide an abort marker, which clients need. */
+  /** Whether the response may continue at an offset. Not across a gap in a transaction: it may hide an abort marker. */
   canContinueAt(offset: number): boolean {
     // Only the first batch may overlap earlier offsets. Compaction can change batch bounds between two reads.
     if (offset < this.writtenEnd) return this.writtenEnd === this.from
@@ -90,7 +90,7 @@ export class FetchedPartition implements BatchTarget {
   }
 
   onTransactionalBatch(producerId: number, offset: number): void {
-    // Ignore decided transactions, so that the gaps left by their dropped markers do not end the response.
+    // Ignore offsets that hold only committed records. Their markers are removed, which leaves harmless gaps.
     if (offset < this.queue.decidedEnd) return
     this.#firstOffsets ??= new Map()
     if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
@@ -129,11 +129,11 @@ export class FetchedPartition implements BatchTarget {
     const firstOffsets = this.#firstOffsets
     if (!firstOffsets) return []
     const firstOf = (producerId: number): number => firstOffsets.get(producerId) ?? Number.POSITIVE_INFINITY
-    // Sort by record order, because kafkajs takes one entry from the aborted list for each record.
+    // Sort the aborted transactions in record order, because kafkajs consumes only one list entry per record.
     const placeOf = ({ firstOffset, producerId }: Aborted): number =>
       Math.max(firstOffset, firstOf(producerId))
     const all = [...(this.#abortedRanges?.values() ?? [])]
-    // Drop transactions whose marker is deleted or damaged, or clients would discard the producer's next one.
+    // Omit aborts whose marker is deleted or damaged, or clients would discard the producer's next transaction.
     const present = all.filter(({ markerOffset, producerId }) => markerOffset >= firstOf(producerId))
     return present.sort((a, b) => placeOf(a) - placeOf(b))
   }

@@ -133,7 +133,7 @@ async function epochEndOf(
   if (typeof topic === 'number') return { errorCode: topic }
   const [local, queueId] = [topic.local, topic.queueOf(partition)]
   if (!local || queueId < 0) return { errorCode: missingPartitionCodeOf(topic, partition) }
-  // Kafka responds to a later epoch with no offset. The client would then skip to `auto.offset.reset`
+  // Refuse an epoch newer than ours. Kafka returns no offset, which makes the client apply `auto.offset.reset`.
   const errorCode = epochErrorOf(parts, leaderEpoch > history.epoch ? leaderEpoch : currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE || leaderEpoch < 0) return { errorCode }
   try {

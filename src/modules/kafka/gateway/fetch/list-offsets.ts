@@ -28,7 +28,7 @@ export class OffsetLister {
     role: 'leader',
     permissions: 'perItem',
     audit: 'none',
-    handle: (request, call) => this.#list(request, call, call.version),
+    handle: (request, call) => this.#listOffsets(request, call, call.version),
     refuse: ({ topics }, { errorCode }) => ({
       topics: topics.map(({ partitions, topic }) => ({
         topic,
@@ -48,7 +48,7 @@ export class OffsetLister {
     this.#isStopped = true
   }
 
-  async #list(
+  async #listOffsets(
     { isolationLevel, topics }: Request,
     caller: KafkaCaller,
     version: number,
@@ -65,7 +65,7 @@ export class OffsetLister {
           const found =
             typeof topic === 'number'
               ? { errorCode: topic }
-              : await this.#find(topic, each, { isolationLevel, version }, search)
+              : await this.#findOffset(topic, each, { isolationLevel, version }, search)
           if (!search.isWanted()) throw new MqError('shuttingDown', 'the search was given up')
           if (slices.isDue()) await slices.pause()
           return { partition: each.partition, ...found }
@@ -77,7 +77,7 @@ export class OffsetLister {
     return { topics: listed }
   }
 
-  async #find(
+  async #findOffset(
     partitions: KafkaTopic,
     { currentLeaderEpoch, partition, timestamp }: RequestedPartition,
     { isolationLevel, version }: { readonly isolationLevel: number; readonly version: number },
@@ -99,7 +99,7 @@ export class OffsetLister {
       })
       if (timestamp === SpecialTimestamp.EARLIEST) return await listed(view.start)
       if (timestamp <= SpecialTimestamp.EARLIEST_LOCAL) {
-        const offset = this.#tierOffset(view, timestamp)
+        const offset = this.#tieredStorageOffset(view, timestamp)
         return offset < view.start ? {} : await listed(offset)
       }
       // Wait, because the last stable offset is too low for a while after a broker start.
@@ -116,7 +116,7 @@ export class OffsetLister {
     }
   }
 
-  #tierOffset({ queue, start }: QueueView, wanted: number): number {
+  #tieredStorageOffset({ queue, start }: QueueView, wanted: number): number {
     const { policies, store } = this.#parts.broker
     const [{ sealed }, { isCompacted, isLocal }] = [store, policies.of(queue.topic)]
     if (wanted === SpecialTimestamp.EARLIEST_PENDING_UPLOAD)

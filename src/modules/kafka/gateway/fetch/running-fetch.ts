@@ -29,10 +29,10 @@ export const WAIT_MS_MAX = 60_000
 /** A fetch without records waits at least this long for object storage (Kafka's `remote.fetch.max.wait.ms`). */
 const REMOTE_MS_MIN = 500
 
-/** Longest throttle time in a response. A changed quota applies after this time at the latest. */
+/** Longest throttle time in a response, so that a changed quota takes effect within this time. */
 const THROTTLE_MS_MAX = 10_000
 
-/** Memory of the objects for one partition of a fetch. */
+/** Estimated memory that a running fetch uses per partition. */
 const PARTITION_BYTES = 512
 
 export interface FetchParts extends FetchReaderParts {
@@ -40,13 +40,13 @@ export interface FetchParts extends FetchReaderParts {
   readonly groups: FetchingGroups
 }
 
-/** A partition that is read, or the response for one that is refused. */
+/** One partition of a fetch: its read state, or its error response if it is refused. */
 type PartitionEntry = FetchedPartition | Draft<PartitionResponse>
 
 /** The partitions of one topic that a fetch looks at. */
 interface TopicEntries {
   readonly name: string
-  /** The topic, or the code of an error. */
+  /** The resolved topic, or a Kafka error code. */
   readonly found: FetchedTopic | number
   readonly entries: PartitionEntry[]
   /** For a fetch with a session: the session's partition for each item of `entries`. */
@@ -92,7 +92,7 @@ export class RunningFetch {
       const indexing = this.#isById && indexingIds(this.#parts)
       if (indexing) await indexing
       session?.checkTopicChanges((topic) => stampOf(this.#parts, this.#call, topic))
-      await (session ? this.#addActive(session) : this.#addRequested())
+      await (session ? this.#addActivePartitions(session) : this.#addRequestedTopics())
       await this.#readUntilEnough()
       this.#call.respond(this.#response())
     } catch (error) {
@@ -115,7 +115,7 @@ export class RunningFetch {
     return this.#call.version >= FETCH_BY_ID_SINCE
   }
 
-  async #addRequested(): Promise<void> {
+  async #addRequestedTopics(): Promise<void> {
     const { topics } = this.#request
     const slices = this.#slices
     this.#countMemory(topics.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0))
@@ -130,7 +130,7 @@ export class RunningFetch {
     if (this.#request.isolationLevel === READ_COMMITTED) await this.#whenStable()
   }
 
-  async #addActive(session: FetchSession): Promise<void> {
+  async #addActivePartitions(session: FetchSession): Promise<void> {
     const taken = session.takeActivePartitions()
     this.#countMemory(taken.length)
     for (const cached of taken) {
@@ -171,12 +171,12 @@ export class RunningFetch {
     return entry
   }
 
-  /** Waits for the last stable offsets. After a start they are too low, and a client would take them for the end. */
+  /** Waits until the last stable offsets are known after a broker start. Clients would take a low one for the end. */
   async #whenStable(): Promise<void> {
     for (const { view } of this.#partitions) if (!view.isReady) await view.whenReady()
   }
 
-  /** @returns the topic, or the code of an error */
+  /** Resolves a requested topic. @returns the topic, or a Kafka error code */
   #findTopic(name: string, first: RequestedPartition | undefined): FetchedTopic | number {
     const { groups } = this.#parts
     const partitions = permittedTopic(this.#parts, this.#call, name, ['Sub'])
@@ -184,7 +184,7 @@ export class RunningFetch {
     const topic = partitions.local
     if (!topic) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (!isTopicReadable(this.#parts, this.#call, topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    this.#parts.state.usedTopics.note(topic.name)
+    this.#parts.state.usedTopics.markUsed(topic.name)
     const position = first && {
       partition: partitions.queueOf(first.partition),
       fetchOffset: first.fetchOffset,
@@ -231,7 +231,7 @@ export class RunningFetch {
   async #waitForChange(deadlineMs: number): Promise<void> {
     const session = this.#session
     if (!session?.hasUntaken) await this.#wait(deadlineMs)
-    if (session?.hasUntaken) await this.#addActive(session)
+    if (session?.hasUntaken) await this.#addActivePartitions(session)
   }
 
   #awaitsRemoteData(): boolean {
@@ -262,7 +262,7 @@ export class RunningFetch {
     return { ready, quotaWaitMs }
   }
 
-  /** Waits until something may have changed, at most until this monotonic time. */
+  /** Waits until a fetched partition may have changed, at most until the monotonic time `deadlineMs`. */
   #wait(deadlineMs: number): Promise<void> {
     if (this.#watch?.deadlineMs !== deadlineMs) {
       this.#endWatch()
@@ -289,7 +289,7 @@ export class RunningFetch {
     this.#watch = undefined
   }
 
-  /** @throws MqError shuttingDown, notLeader */
+  /** Builds the Fetch response. @throws MqError shuttingDown, notLeader */
   #response(): Draft<FetchResponse> {
     const { broker, cluster } = this.#parts
     if (this.#isCancelled) throw new MqError('shuttingDown', 'the broker is shutting down')
@@ -317,7 +317,7 @@ export class RunningFetch {
     return entry.response(this.#request.isolationLevel)
   }
 
-  /** The throttle time. A throttled client sends nothing to this broker, so it is 0 while any topic may be read. */
+  /** The response's throttle time. It is 0 while any topic is within quota, because it pauses the whole client. */
   #throttleMs(): number {
     if (!this.#call.connection.caller.hasQuota('pull')) return 0
     let throttleMs: number | undefined

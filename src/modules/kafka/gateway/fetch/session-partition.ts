@@ -43,7 +43,7 @@ export class SessionPartition implements QueueFollower {
     this.#queue = queue
   }
 
-  /** Stores the response's offset bounds. @returns whether they changed. An error resets them, so they are resent */
+  /** Stores the high watermark, last stable and start offsets. An error resets them. @returns whether they changed */
   updateBounds(response: Draft<PartitionResponse>): boolean {
     const { highWatermark = -1, lastStableOffset = -1, logStartOffset = -1 } = response
     const isKnown =
@@ -56,7 +56,7 @@ export class SessionPartition implements QueueFollower {
     return !isKnown
   }
 
-  /** Whether the client is exactly at the readable end. An offset beyond it can become invalid without new records. */
+  /** Whether the client's fetch offset is exactly the partition's readable end, so only new records affect it. */
   isAtEnd(isCommitted: boolean): boolean {
     const { fetchOffset } = this.wanted
     return fetchOffset === this.#highWatermark || (isCommitted && fetchOffset === this.#lastStableOffset)

@@ -41,18 +41,19 @@ export class TimeSearch {
     return undefined
   }
 
-  /** Returns the first of the records before `end` that have the latest time. As in Kafka, no negative time counts. */
+  /** Returns the first record with the highest timestamp before offset `end`. Negative times are ignored. */
   async latest(end: number): Promise<TimedOffset | undefined> {
     let best: TimedOffset = { offset: -1, timestamp: NO_TIME }
-    // The span with the latest time usually decides, unless its latest record is deleted or not before `end`.
+    // Search the offset span with the highest timestamp first. Others matter if its record is deleted or after `end`.
     const spans = this.#scan.spans(end, {
-      mayHave: (span) => isBetter({ offset: span.from, timestamp: this.#latestPossibleTime(span) }, best),
+      mayHave: (span) =>
+        isLatestSoFar({ offset: span.from, timestamp: this.#latestPossibleTime(span) }, best),
       order: (one, other) =>
         Math.sign(this.#latestPossibleTime(other) - this.#latestPossibleTime(one)) || one.from - other.from,
     })
     for await (const span of spans) {
       const found = await this.#latestIn(span, this.#latestPossibleTime(span))
-      if (found && isBetter(found, best)) best = { offset: found.offset, timestamp: found.timestamp }
+      if (found && isLatestSoFar(found, best)) best = { offset: found.offset, timestamp: found.timestamp }
     }
     return best.offset < 0 ? undefined : best
   }
@@ -65,7 +66,7 @@ export class TimeSearch {
     return hasAppendTime ? Math.max(latestMs, lastStoredMs) : latestMs
   }
 
-  /** Returns the first record of a range that has the time `enoughMs` or a later one, or else its latest. */
+  /** Returns a range's first record with a timestamp of at least `enoughMs`, or else the one with the highest. */
   async #latestIn(range: OffsetRange, enoughMs: number): Promise<TimedOffset | undefined> {
     const stored = await this.#latestStored(range, enoughMs, true)
     if (!stored?.isBatch) return stored
@@ -76,7 +77,7 @@ export class TimeSearch {
     return found && found.timestamp >= wantedMs ? found : this.#latestStored(range, enoughMs, false)
   }
 
-  /** Like `#latestIn`, in one scan. With `isWhole`, a stored batch counts as one record and is not unpacked. */
+  /** Scans a range for the highest timestamp, up to `enoughMs`. With `isWhole`, stored batches are not unpacked. */
   async #latestStored(
     range: OffsetRange,
     enoughMs: number,
@@ -97,6 +98,6 @@ export class TimeSearch {
   }
 }
 
-function isBetter(one: TimedOffset, other: TimedOffset): boolean {
+function isLatestSoFar(one: TimedOffset, other: TimedOffset): boolean {
   return one.timestamp > other.timestamp || (one.timestamp === other.timestamp && one.offset < other.offset)
 }

@@ -4,10 +4,10 @@ import type { KafkaCaller } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 
-/** A stamp also changes at this interval, to catch start offsets that move without a log or table change. */
+/** Fetch sessions recheck idle partitions this often, because a start offset can move without any event. */
 const STAMP_MS_MAX = 30_000
 
-/** A topic's state, compared by identity. While it is unchanged, so is the response for an idle partition. */
+/** A fingerprint of a topic's state, compared by identity. Fetch sessions skip idle partitions until it changes. */
 export type TopicStamp = readonly unknown[]
 
 /** Builds a topic's `TopicStamp`. The cost does not depend on the number of partitions. */

@@ -10,7 +10,7 @@ const CHANGE_FORWARD_TIMEOUT_MS = 10_000
 
 /**
  * Serves a call at a broker that is not the leader. Clients find the leader themselves for records, groups and
- * transactions. Topic admin calls go to any broker and are retried there, so they are forwarded.
+ * transactions, but not for topic admin calls, so those are forwarded.
  * @param bytes the request without its size. It is copied if it is needed later
  */
 export function serveAtFollower(

@@ -121,7 +121,7 @@ export class ClassicGroup implements CoordinatedGroup {
     const known = this.members.find(request)
     const error = this.#joinError(request, known)
     if (error !== 'NONE') answer(refusedJoin(error, memberId))
-    else if (known && memberId === '') this.#replace(known, request, nowMs, answer)
+    else if (known && memberId === '') this.#replaceStaticMember(known, request, nowMs, answer)
     else if (known) this.#rejoin(known, request, nowMs, answer)
     else if (memberId === '' && instanceId === null && request.asksForId) {
       const id = this.#owner.newMemberId(request.clientId)
@@ -244,7 +244,7 @@ export class ClassicGroup implements CoordinatedGroup {
   }
 
   #rejoin(member: Member, request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
-    // An unchanged rejoin means a lost response, except from a stable group's leader, which sees topic changes.
+    // A rejoin without changes is a retry after a lost response. But a stable group's leader rejoins for topic changes.
     const hasLostAnswer =
       haveSameProtocols(member.declared, request) &&
       (this.#state === 'CompletingRebalance' || (this.#state === 'Stable' && member.id !== this.#leaderId))
@@ -260,7 +260,12 @@ export class ClassicGroup implements CoordinatedGroup {
   }
 
   /** Handles the restart of a static member (KIP-345). It gets a new id, which fences its former process. */
-  #replace(former: Member, request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
+  #replaceStaticMember(
+    former: Member,
+    request: JoinRequest,
+    nowMs: number,
+    answer: (result: JoinResult) => void,
+  ): void {
     const member = new Member(this.#owner.newMemberId(request.instanceId ?? ''), declaredBy(request), nowMs)
     const leaderBefore = this.#leaderId
     member.assignment = former.assignment
@@ -280,7 +285,7 @@ export class ClassicGroup implements CoordinatedGroup {
     }
     this.#storeSnapshot()
     const result = this.#joinResult(member)
-    // Hide the leadership from an older client, or it would compute assignments that nobody receives.
+    // Do not tell an older client that it is the group leader, or it would compute assignments that nobody receives.
     member.answerJoin(
       request.canSkipAssignment
         ? { ...result, skipsAssignment: member.id === this.#leaderId }

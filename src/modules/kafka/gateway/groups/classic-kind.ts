@@ -13,29 +13,29 @@ export const CLASSIC_GROUPS: GroupKind<ClassicGroup> = {
         return live.parts.settings.kafkaInitialRebalanceDelayMs
       },
       newMemberId: (prefix) => live.newMemberId(prefix),
-      joined: (member) => live.listed.put(member),
+      joined: (member) => live.listed.registerMember(member),
       left: (member, why) => live.left(member, why),
-      settled: (settled) => store(live, group, settled),
+      settled: (settled) => storeSnapshot(live, group, settled),
     }
     const group = new ClassicGroup(owner, live.nowMs, decodeClassicGroup(stored))
-    for (const member of group.members.all) live.listed.put(member)
-    listAssignments(live, group)
+    for (const member of group.members.all) live.listed.registerMember(member)
+    publishAssignments(live, group)
     return group
   },
 }
 
-function store(live: LiveGroup, group: ClassicGroup, settled: ClassicGroupSnapshot): void {
+function storeSnapshot(live: LiveGroup, group: ClassicGroup, settled: ClassicGroupSnapshot): void {
   const { generation, members, protocol, state } = group
   live.store(storedFormOf(settled))
   if (state === 'CompletingRebalance') return
   if (members.size === 0) live.listed.clear()
-  else listAssignments(live, group)
+  else publishAssignments(live, group)
   live.parts.log.info(
     { group: live.name, generation, members: members.size, protocol },
     'the members of a Kafka group have changed',
   )
 }
 
-function listAssignments({ listed }: LiveGroup, { members, protocolType }: ClassicGroup): void {
+function publishAssignments({ listed }: LiveGroup, { members, protocolType }: ClassicGroup): void {
   listed.assigned((id) => assignedPartitions(protocolType, members.get(id)?.assignment ?? NO_BYTES))
 }

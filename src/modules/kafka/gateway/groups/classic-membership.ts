@@ -95,8 +95,8 @@ export class ClassicMembership {
   }
 
   /**
-   * Makes a member of a paused group give up its partitions, and then retry. A cooperative member keeps them while it
-   * joins: Java's client until it gets UNKNOWN_MEMBER_ID, librdkafka until it gets a new id.
+   * Makes a member of a paused group give up its partitions, and then retry. To give them up, a cooperative Java client
+   * needs UNKNOWN_MEMBER_ID, and librdkafka needs a new member id.
    */
   #removeFromPausedGroup(name: string, request: JoinRequest): JoinResult {
     const { asksForId, memberId } = request

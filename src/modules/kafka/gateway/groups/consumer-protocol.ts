@@ -15,7 +15,7 @@ const assignment = struct({ version: int16, topics: assignedTopics })
 const subscriptionWithOwned = struct({ subscription, userData: nullable(bytes), owned: assignedTopics })
 const assignmentWithUserData = struct({ assignment, userData: nullable(bytes) })
 
-/** Empty instead of null, because @platformatic/kafka fails to describe an assignment with null user data. */
+/** The user data in assignments. Empty, not null, because @platformatic/kafka fails to describe null user data. */
 const USER_DATA = Buffer.alloc(0)
 
 /** Partitions by the Kafka names of their topics. */
@@ -59,7 +59,7 @@ function encode<Value>(type: Type<Value>, value: Value): Buffer {
   return writer.take()
 }
 
-/** Decodes member metadata. Undefined for another layout, which is legal: only members must understand it. */
+/** Decodes member metadata. Undefined if it has a custom format, which Kafka's protocol allows. */
 function readOpaque<Value>(type: Type<Value>, encoded: Buffer): Value | undefined {
   if (encoded.length === 0) return undefined
   try {

@@ -51,7 +51,7 @@ export interface CoordinatedGroup {
   readonly bytes: number
   /** The earliest time at which `tick` must be called. */
   readonly deadlineMs: number
-  /** Omitted if the group takes no members of the classic protocol. */
+  /** The handlers for classic protocol requests. Omitted if the group accepts no classic members. */
   readonly classic?: ClassicCalls
   tick(nowMs: number): void
   checkCommit(claim: CommitClaim, nowMs: number, isTransactional: boolean): GroupError

@@ -8,7 +8,7 @@ interface FetchConnection {
   readonly isClosed: boolean
 }
 
-/** One of the partitions that a client fetches. In this file, partitions have the ids of their local queues. */
+/** One of the partitions that a client fetches, identified by its local queue id. */
 interface FetchPosition {
   readonly partition: number
   readonly fetchOffset: number
@@ -36,7 +36,7 @@ interface TopicReader extends Reader {
  */
 export class FetchingGroups {
   readonly #offsets: Pick<ConsumerOffsets, 'find'>
-  /** The readers by client key, then by topic. */
+  /** The group members by client key (IP address and client id), then by the topic that they read. */
   readonly #byClient = new Map<string, Map<string, SameClientReaders<TopicReader>>>()
   readonly #byMember = new WeakMap<object, Map<string, TopicReader>>()
   readonly #byFetcher = new WeakMap<FetchConnection, Map<string, TopicReader>>()
@@ -58,11 +58,11 @@ export class FetchingGroups {
     const exists = partition >= 0 && partition < Math.max(topic.readQueueNums, topic.config.writeQueueNums)
     const best = exists ? alike?.bestFor(partition, fetchOffset) : undefined
     if (best && !best.fetcher && !connection.isClosed) {
-      if (bound) this.#bind(bound, undefined)
-      this.#bind(best, connection)
+      if (bound) this.#bindFetchConnection(bound, undefined)
+      this.#bindFetchConnection(best, connection)
       return this.#offsets.find(best.group, name)
     }
-    // Prefer the connection's known member, because a member can fetch a partition that it has just lost.
+    // Prefer the member already matched to this connection, because it can still fetch a partition that it has lost.
     const reader = bound ?? best
     return reader && this.#offsets.find(reader.group, name)
   }
@@ -89,10 +89,11 @@ export class FetchingGroups {
   }
 
   connectionClosed(connection: FetchConnection): void {
-    for (const reader of this.#byFetcher.get(connection)?.values() ?? []) this.#bind(reader, undefined)
+    for (const reader of this.#byFetcher.get(connection)?.values() ?? [])
+      this.#bindFetchConnection(reader, undefined)
   }
 
-  #bind(reader: TopicReader, fetcher: FetchConnection | undefined): void {
+  #bindFetchConnection(reader: TopicReader, fetcher: FetchConnection | undefined): void {
     this.#delete(reader)
     reader.fetcher = fetcher
     this.#add(reader)

@@ -16,7 +16,7 @@ const GROUP_OPERATIONS: OperationTable = [
   [AclOperation.DESCRIBE, READ_ACTIONS],
 ]
 
-/** The `authorizedOperations` of a group with this stored name. */
+/** Returns Kafka's `authorizedOperations` bit field: what the caller may do with a consumer group. */
 export function groupOperationsOf(caller: KafkaCaller, name: string): number {
   return operationsIn(GROUP_OPERATIONS, (anyOf) => caller.mayDo(groupAccess(name, anyOf), true))
 }
@@ -40,8 +40,8 @@ export function findGroup(
 }
 
 /**
- * Like `findGroup`.
- * @throws Refusal
+ * Returns the stored name of a group.
+ * @throws Refusal if the caller cannot use the group
  */
 export function requireGroup(caller: KafkaCaller, groupId: string, anyOf: readonly Action[]): string {
   const found = findGroup(caller, groupId, anyOf)

@@ -178,8 +178,8 @@ const ROCKETMQ_GROUP_SUMMARY: GroupSummary = { state: 'Stable', protocolType: CO
 class GroupAdmin {
   readonly #parts: GatewayParts
   readonly #coordinator: GroupCoordinator
-  readonly #deleteHere = batched((deletions: { readonly name: string; isInUse: boolean }[]) => {
-    // Check again, because a member can have joined since the first check.
+  readonly #deleteLocally = batched((deletions: { readonly name: string; isInUse: boolean }[]) => {
+    // Check again that the groups are empty, because a member can have joined since the first check.
     for (const each of deletions)
       each.isInUse = !!this.#coordinator.groupOf(each.name) || this.#coordinator.hasRocketMqMembers(each.name)
     return this.#parts.broker.deletions.deleteGroups(
@@ -191,7 +191,7 @@ class GroupAdmin {
     this.#parts = parts
     this.#coordinator = coordinator
     coordinator.owners.serve(DELETE_GROUP, async (name) => {
-      // Drop the remote members first: the update that the last member has left may not have arrived yet.
+      // Forget the members that another coordinator reported, because the update that they left may be in flight.
       coordinator.remote.drop(name)
       await parts.broker.deletions.deleteGroup(name, true)
       return {}
@@ -264,7 +264,7 @@ class GroupAdmin {
     const deletion = { name, isInUse: false }
     if (broker.catalogue.held || broker.definitions.shared?.groups.has(name))
       await broker.definitions.deleteGroup(name, true, 'broker')
-    else await this.#deleteHere(deletion)
+    else await this.#deleteLocally(deletion)
     if (deletion.isInUse || (all.length > 1 && this.#coordinator.groupOf(name)))
       return ErrorCode.NON_EMPTY_GROUP
     await owners.askOthers(DELETE_GROUP, name, {})

@@ -13,7 +13,7 @@ interface GroupConfigRule<Value> {
   readonly fallback: string
   readonly type: number
   readonly expected: string
-  /** Undefined if the text is invalid. */
+  /** Parses a group setting's value. Undefined if the text is invalid. */
   parse(text: string): Value | undefined
 }
 

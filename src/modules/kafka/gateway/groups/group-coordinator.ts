@@ -25,7 +25,7 @@ export const GroupLimits = {
   SESSION_MS_MAX: 1_800_000,
   MEMBERS_MAX: 2000,
   PROTOCOLS_MAX: 32,
-  /** Limit for a group's subscriptions, and separately for its assignments. Together they are one journal line. */
+  /** Size limit for a group's subscriptions, and separately for its assignments. Both share one journal line. */
   GROUP_BYTES_MAX: 4 * MIB,
   ALL_BYTES_MAX: 64 * MIB,
 } as const
@@ -56,11 +56,11 @@ export class GroupCoordinator {
   readonly #remotePresence = new Map<string, readonly GroupPresence[]>()
   readonly #parts: GatewayParts
   readonly #kinds: readonly GroupKind[]
-  readonly #live = new Map<string, LiveGroup>()
+  readonly #loadedGroups = new Map<string, LiveGroup>()
   #restoring: StepRunner | undefined
   readonly #unusedGroups: UnusedGroups
-  readonly #untrack: () => void
-  #unwatch: (() => void) | undefined
+  readonly #stopMemoryTracking: () => void
+  #unwatchSlots: (() => void) | undefined
   /** Estimated memory of all loaded groups. */
   #bytes = 0
   #isStopped = false
@@ -69,21 +69,21 @@ export class GroupCoordinator {
     const { broker } = parts
     this.#parts = parts
     this.#kinds = kinds
-    this.#untrack = broker.memory.track({ consumers: () => this.#bytes })
+    this.#stopMemoryTracking = broker.memory.track({ consumers: () => this.#bytes })
     this.fetching = new FetchingGroups(broker.offsets)
     this.owners = new OwnerLinks(parts, (owner) => this.#evictReadersOf(owner))
     this.remote = new RemoteMembers({ ...parts, fetching: this.fetching }, this.owners)
     this.#memberPublisher = new MemberListPublisher(parts, this.owners, {
-      names: () => this.#live.keys(),
-      membersOf: (name) => this.#live.get(name)?.listed.published ?? [],
+      names: () => this.#loadedGroups.keys(),
+      membersOf: (name) => this.#loadedGroups.get(name)?.listed.published ?? [],
       evict: (name, reason) => this.#evict(name, reason),
     })
-    this.#unusedGroups = new UnusedGroups(parts, this.owners, (name) => this.#live.has(name))
+    this.#unusedGroups = new UnusedGroups(parts, this.owners, (name) => this.#loadedGroups.has(name))
     parts.state.kafkaGroups.whenStarted(() => {
       if (this.#isStopped) return
       this.remote.start()
-      this.#unwatch = parts.state.slots.watch(() => this.#followSlots())
-      this.#followSlots()
+      this.#unwatchSlots = parts.state.slots.watch(() => this.#onSlotsChanged())
+      this.#onSlotsChanged()
     })
   }
 
@@ -93,15 +93,15 @@ export class GroupCoordinator {
     return group?.state === 'Empty' ? undefined : group
   }
 
-  /** Undefined if Kafka clients have not used the group. An empty group has the type of its last members. */
+  /** Returns a group's type, which an empty group keeps. Undefined if Kafka clients have not used the group. */
   typeOf(name: string): GroupType | undefined {
     const stored = this.#parts.state.kafkaGroups.table.get(name)
-    return this.#live.get(name)?.group.type ?? (stored && (stored.type ?? 'classic'))
+    return this.#loadedGroups.get(name)?.group.type ?? (stored && (stored.type ?? 'classic'))
   }
 
   /**
-   * Runs `work` so that `exists`, `hasRocketMqMembers` and `admit` also see the other running broker groups. It runs at
-   * once if there are none, or if the consumer group is loaded.
+   * Fetches a consumer group's state from the other running broker groups, so that the checks in `work` see it. Runs
+   * `work` at once if there are none, or if the group is loaded.
    * @throws as `find`
    */
   withRemotePresence<Result>(
@@ -157,16 +157,16 @@ export class GroupCoordinator {
 
   /** Loads a group for an admitted member, replacing any loaded group of that name. Call `changed` afterwards. */
   open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
-    if (this.#live.has(name)) this.unload(name)
+    if (this.#loadedGroups.has(name)) this.unload(name)
     else warnOfRocketMqOnlyMessages(this.#parts, name)
     return this.#open(name, kind)
   }
 
   /** Unloads a group, but keeps its stored entry. Its waiting members get NOT_COORDINATOR. */
   unload(name: string): void {
-    const live = this.#live.get(name)
+    const live = this.#loadedGroups.get(name)
     if (!live) return
-    this.#live.delete(name)
+    this.#loadedGroups.delete(name)
     this.#bytes -= live.countedBytes
     live.end()
   }
@@ -200,12 +200,12 @@ export class GroupCoordinator {
     this.#memberPublisher.stop()
     this.remote.stop()
     this.owners.stop()
-    this.#unwatch?.()
-    this.#untrack()
+    this.#unwatchSlots?.()
+    this.#stopMemoryTracking()
     this.#restoring?.stop()
     this.#unusedGroups.stop()
-    for (const live of this.#live.values()) live.end()
-    this.#live.clear()
+    for (const live of this.#loadedGroups.values()) live.end()
+    this.#loadedGroups.clear()
   }
 
   get #nowMs(): number {
@@ -214,7 +214,7 @@ export class GroupCoordinator {
 
   /** Removes all members of a group, so that they rejoin and resume from the committed offsets. */
   #evict(name: string, reason: string): void {
-    if (!this.#live.has(name)) return
+    if (!this.#loadedGroups.has(name)) return
     this.unload(name)
     this.#parts.state.kafkaGroups.dropMembers(name)
     this.#unusedGroups.scheduleCheck()
@@ -232,9 +232,9 @@ export class GroupCoordinator {
         this.#evict(name, `the log of ${owner} may have lost its end`)
   }
 
-  #followSlots(): void {
+  #onSlotsChanged(): void {
     const { broker, log, state } = this.#parts
-    for (const name of this.#live.keys()) if (!state.slots.isServed(name)) this.unload(name)
+    for (const name of this.#loadedGroups.keys()) if (!state.slots.isServed(name)) this.unload(name)
     this.remote.dropServed()
     this.#restoring?.stop()
     this.#restoring = new StepRunner(broker.host.clock)
@@ -257,15 +257,15 @@ export class GroupCoordinator {
   find(name: string): LiveGroup | undefined {
     if (this.#isStopped) throw new MqError('shuttingDown', 'the broker is shutting down')
     this.#parts.state.slots.refuseUnlessServed(name)
-    const known = this.#live.get(name)
+    const known = this.#loadedGroups.get(name)
     const { kafkaGroups } = this.#parts.state
     const stored = kafkaGroups.table.get(name)
     if (known || !stored?.members) return known
-    // The stored members' sessions may have expired, because the gateway is only loaded for its first client.
+    // Stored members may have timed out already, because the gateway is only loaded when its first client connects.
     const kind = this.#kinds.find(({ type }) => type === this.typeOf(name))
     const live = kind && kafkaGroups.hasMembers(name) ? this.#open(name, kind) : undefined
     if (live) this.changed(live)
-    if (this.#live.has(name)) return live
+    if (this.#loadedGroups.has(name)) return live
     kafkaGroups.dropMembers(name)
     return undefined
   }
@@ -278,11 +278,11 @@ export class GroupCoordinator {
       kind,
       this.changed,
     )
-    this.#live.set(name, live)
+    this.#loadedGroups.set(name, live)
     return live
   }
 
-  /** Must be called after each change of a group's size, bytes or deadline. */
+  /** Updates a group's timer and memory count. Must be called after each change of its size, bytes or deadline. */
   readonly changed = (live: LiveGroup): void => {
     const { bytes, size } = live.group
     this.#bytes += bytes - live.countedBytes

@@ -33,12 +33,12 @@ export interface MemberIdentity {
 }
 
 export interface GenerationClaim extends MemberIdentity {
-  /** Negative if the client is not a member. */
+  /** The group generation that the client claims. Negative if the client is not a member. */
   readonly generation: number
 }
 
 export interface CommitClaim extends GenerationClaim {
-  /** The committed partitions, by Kafka topic name. If omitted, the generation must be the current one. */
+  /** The committed partitions, to validate a commit of an older generation. If omitted, such a commit fails. */
   readonly topics?: readonly {
     readonly name: string
     readonly partitions: readonly { readonly partition: number }[]
@@ -100,7 +100,7 @@ export interface ClassicGroupSnapshot {
   readonly generation: number
   readonly protocolType: string
   readonly protocol: string | null
-  /** Empty if the broker assigned the partitions. The restored group then begins with a rebalance. */
+  /** The group leader's member id. Empty if the broker assigned the partitions; a restored group then rebalances. */
   readonly leaderId: string
   readonly members: readonly {
     readonly id: string

@@ -39,7 +39,7 @@ export interface MemberParts extends GatewayParts {
 
 /** Registers one group's members in the broker's client list, from which all tools and metrics read them. */
 export class ListedMembers {
-  /** Whether a member has a partition that this broker does not know. */
+  /** Whether a member is assigned a partition that this broker does not know yet. */
   lacksPartitions = false
   readonly #parts: MemberParts
   readonly #name: string
@@ -61,7 +61,7 @@ export class ListedMembers {
     }))
   }
 
-  put(member: GroupMember): void {
+  registerMember(member: GroupMember): void {
     const { broker, budget } = this.#parts
     const { address, software, topics } = member.declared
     const connectionId = this.#ids.get(member) ?? budget.nextId()
@@ -83,7 +83,7 @@ export class ListedMembers {
       channel: NO_OP_CHANNEL,
     })
     this.#listed.heartbeat(
-      // Use version 0, or tools would show the number as the version of a client that reports none.
+      // Pass RocketMQ version 0, or tools would show a wrong version for a client that reports none.
       { ...client, version: 0 },
       { ...CONSUME_OPTIONS, filters: new Map(topics.map((topic) => [topic, SUBSCRIBE_ALL])) },
       broker.host.clock.nowMs(),

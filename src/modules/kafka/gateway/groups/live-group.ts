@@ -7,7 +7,7 @@ import { ListedMembers, type MemberParts } from './listed-members.ts'
 /** Maximum length of the client id prefix in a member id. Client ids can be long; member ids are sent often. */
 const ID_PREFIX_LENGTH_MAX = 200
 
-/** Longest timer delay. Timers have 31 bits, and Kafka Streams uses all of them for its rebalance timeout. */
+/** Longest timer delay. Kafka Streams sets a rebalance timeout of 2^31 - 1 ms, which could overflow a timer. */
 const TIMER_MS_MAX = 3_600_000
 
 /** The fields of a stored group that depend on its type. */
@@ -29,7 +29,7 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   readonly name: string
   readonly group: Group
   readonly listed: ListedMembers
-  /** The value of `group.bytes` that the coordinator's memory total includes. */
+  /** This group's memory as last added to the coordinator's total. */
   countedBytes = 0
   readonly #type: GroupType
   readonly #onTick: (live: LiveGroup) => void

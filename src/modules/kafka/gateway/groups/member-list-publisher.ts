@@ -8,7 +8,7 @@ import { BATCH_BYTES_MAX, defineOwnerRequest, EMPTY_BODY, NO_GROUP } from './own
 
 export const RENEWAL_MS = 1000
 
-/** Maximum member updates per round. Offset commits to the same broker group wait behind them. */
+/** Maximum member lists sent to a broker group at once. It is small, because offset commits wait behind them. */
 const ROUND_GROUPS_MAX = 64
 
 const publishedMember = struct({
@@ -36,8 +36,8 @@ export const REPLACE_MEMBERS = defineOwnerRequest({
 })
 
 /**
- * Renews the member lists sent under a lease. The response has their count, the groups that have RocketMQ members
- * there, and how many renewals the coordinator may skip.
+ * The request that keeps the member lists sent to a broker group from expiring. The response has their count, the
+ * groups that have RocketMQ members there, and how many renewals the coordinator may skip.
  */
 export const RENEW_MEMBERS = defineOwnerRequest({
   name: 'renew members',
@@ -48,7 +48,7 @@ export const RENEW_MEMBERS = defineOwnerRequest({
 
 interface Receiver {
   lease: string
-  /** The groups whose members were sent under this lease. `due` has those that must still be sent. */
+  /** The groups whose member lists were sent under the current lease. `due` has those that must still be sent. */
   readonly sent: Set<string>
   readonly due: Set<string>
   skips: number
@@ -120,7 +120,7 @@ export class MemberListPublisher {
     })
   }
 
-  /** Starts a new lease, and resends all groups. Lists of the former lease expire unless they are replaced. */
+  /** Resends all member lists under a new lease id. Lists of the former lease expire unless they are replaced. */
   #beginLease(receiver: Receiver): void {
     receiver.lease = this.#parts.broker.host.random.bytes(8).toString('hex')
     receiver.sent.clear()
@@ -140,7 +140,7 @@ export class MemberListPublisher {
         if (receiver.isRenewalDue) await this.#renew(owner, receiver)
       }
     } catch (error) {
-      // Debug level is enough: the link has logged a warning, and the next renewal tries again.
+      // Debug level is enough: `OwnerLink` has logged a warning, and the next renewal tries again.
       this.#parts.log.debug({ owner, error: messageOf(error) }, 'could not send the members of Kafka groups')
     }
     receiver.isBusy = false

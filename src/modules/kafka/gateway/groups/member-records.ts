@@ -15,7 +15,7 @@ export class MemberRecords<State> {
     return `${encodeValue(this.#layout, { id, state: state ?? null }).toString('base64')} `
   }
 
-  /** @throws MqError badBody */
+  /** Decodes stored member records to each member's latest state, by member id. @throws MqError badBody */
   decode(records: string): Map<string, State> {
     const states = new Map<string, State>()
     for (const record of records.split(' ').slice(0, -1)) {

@@ -10,7 +10,7 @@ import {
   type SyncResult,
 } from './group-requests.ts'
 
-/** Estimated memory of a member, and below of one protocol or topic entry, excluding their strings. */
+/** Estimated memory of a member, without its strings. `PART_BYTES` is the same per protocol or topic entry. */
 export const MEMBER_BYTES = 512
 const PART_BYTES = 32
 
@@ -118,7 +118,7 @@ export class MemberSet {
     this.#updateCounts(member.declared, 1)
   }
 
-  /** Whether all members other than `offering` support one of these protocols. */
+  /** Whether one of these assignment protocols is supported by all members, ignoring the member `offering`. */
   accepts(protocols: readonly AssignmentProtocol[], offering: Member | undefined): boolean {
     const before = new Set(offering?.declared.protocols.map(({ name }) => name))
     const others = this.size - (offering ? 1 : 0)

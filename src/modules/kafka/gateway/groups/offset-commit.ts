@@ -26,7 +26,7 @@ import type { GroupCoordinator } from './group-coordinator.ts'
 import { CHANGE_OFFSETS, NO_COMMIT, type OffsetChange } from './owned-offsets.ts'
 import { andThen, type OwnerLinks } from './owner-links.ts'
 
-/** The default client id prefix of Java's admin client. Only its commits are audited, as those of admin tools. */
+/** The default client id prefix of Java's admin client. Only offset commits with this prefix go to the audit log. */
 const TOOL_PREFIX = 'adminclient-'
 
 /** Kafka's offset.metadata.max.bytes. Like Kafka, this broker compares it with the number of characters. */
@@ -121,7 +121,7 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
               ? ErrorCode.OFFSET_METADATA_TOO_LARGE
               : { offset, leaderEpoch, metadata: metadata ?? '' },
         )
-        // Register the group here even without a local queue, because the coordinator decides on its expiry.
+        // Register the group here even without a local queue, because its coordinator must be able to expire it.
         if (!changes.isEmpty && parts.broker.groups.get(group)) parts.state.kafkaGroups.adopt(group)
         return changes.send(coordinator.owners, group)
       }

@@ -96,9 +96,9 @@ export function offsetFetchHandler(parts: GatewayParts, coordinator: GroupCoordi
     audit: 'none',
     handle: async (request, call) => {
       const reading = new OffsetFetchReader(parts, coordinator, call, request.requireStable)
-      if (call.version < 8) return reading.ofGroup(request)
+      if (call.version < 8) return reading.readGroupOffsets(request)
       const read = async (group: RequestedGroup) => ({
-        ...(await reading.ofGroup(group)),
+        ...(await reading.readGroupOffsets(group)),
         groupId: group.groupId,
       })
       return { groups: await mapConcurrently(request.groups, GROUPS_PER_BATCH, read) }
@@ -148,7 +148,7 @@ class OffsetFetchReader {
   readonly #caller: KafkaCaller
   readonly #requireStable: boolean
   readonly #slices: WorkSlices
-  /** The failure of each broker group, so that a request for many consumer groups waits only once for each. */
+  /** The first error from each broker group, so that one request does not wait for a failed group repeatedly. */
   readonly #failures = new Map<string, Refusal>()
   #bytes = 0
 
@@ -165,7 +165,12 @@ class OffsetFetchReader {
     this.#slices = new WorkSlices(parts.broker.host.clock, 4096)
   }
 
-  async ofGroup({ groupId, memberEpoch = -1, memberId, topics }: RequestedGroup): Promise<GroupOffsets> {
+  async readGroupOffsets({
+    groupId,
+    memberEpoch = -1,
+    memberId,
+    topics,
+  }: RequestedGroup): Promise<GroupOffsets> {
     if (this.#slices.isDue()) await this.#slices.pause()
     const { version } = this.#caller
     const group = findGroup(this.#caller, groupId, READ_ACTIONS)
@@ -209,10 +214,10 @@ class OffsetFetchReader {
       group,
       new Map(groupsWithPort(this.#parts).map((owner) => [owner, null])),
     )
-    return this.#mapInSlices(this.#visibleIn(found), (topic) => this.#topicResultOf(topic, found))
+    return this.#mapInSlices(this.#visibleTopicsIn(found), (topic) => this.#topicResultOf(topic, found))
   }
 
-  *#visibleIn(found: OffsetsByTopic): Generator<RequestedTopic> {
+  *#visibleTopicsIn(found: OffsetsByTopic): Generator<RequestedTopic> {
     for (const [stored, offsets] of found) {
       const name = kafkaTopicOf(stored)
       if (name !== undefined && offsets.size > 0 && this.#caller.mayUseTopic(name, READ_ACTIONS, true))
@@ -266,7 +271,7 @@ class OffsetFetchReader {
       failure = error
     }
     if (!topics || this.#caller.version < 7 || !isLibrdkafka(this.#caller.connection)) throw failure
-    // This is the only code after which librdkafka keeps asking for the offset of an assigned partition.
+    // Use UNSTABLE_OFFSET_COMMIT: after any other error, librdkafka stops asking for an assigned partition's offset.
     const unstable = { ...NO_COMMIT, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
     return topics.map(({ partitions, topic }) => ({
       topic,

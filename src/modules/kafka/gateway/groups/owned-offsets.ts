@@ -62,7 +62,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
       const queue = { topic: each.topic, queueId: topic?.queueOf(each.partition) ?? -1 }
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (!parts.broker.metadata.hasRoom) return ErrorCode.COORDINATOR_NOT_AVAILABLE
-      if (!hasRoom(parts, group, queue, each)) return ErrorCode.POLICY_VIOLATION
+      if (!hasMemoryForCommit(parts, group, queue, each)) return ErrorCode.POLICY_VIOLATION
       parts.state.kafkaOffsets.commit(group, queue, each)
       parts.state.offsetReplaced(group, queue)
       return ErrorCode.NONE
@@ -79,7 +79,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
   })
 }
 
-function hasRoom(
+function hasMemoryForCommit(
   { broker, state }: GatewayParts,
   group: string,
   queue: TopicQueue,
@@ -113,7 +113,7 @@ export function adoptGroup({ broker, state }: GatewayParts, group: string): void
 }
 
 /**
- * Like `topicOf`, but never wrongly finds nothing, which would make consumers apply `auto.offset.reset`.
+ * Finds a topic for an offset request. A false "not found" would make consumers apply `auto.offset.reset`.
  * @throws Refusal if the topic may be in a catalogue page that has not arrived
  */
 export function topicForOffsets(broker: GatewayParts['broker'], stored: string): KafkaTopic | undefined {

@@ -15,9 +15,9 @@ import {
 
 /** Maximum requests per batch, which the receiver handles in one turn. A larger request is sent alone. */
 const REQUESTS_MAX = 256
-const SHARED_BYTES_MAX = 256 * 1024
+const BATCHED_BYTES_MAX = 256 * 1024
 
-/** Attempts per batch. Its ticket can be stale after a start, and again if a late batch used the next one. */
+/** Attempts per batch. A batch needs the receiver's current one-time ticket, which can be stale twice in a row. */
 const ATTEMPTS_MAX = 3
 
 interface QueuedRequest extends OwnerRequest {
@@ -86,7 +86,7 @@ export class OwnerLink {
     let [count, bytes] = [0, 0]
     for (const { body } of this.#waiting) {
       bytes += body.length
-      if (count === REQUESTS_MAX || (count > 0 && bytes > SHARED_BYTES_MAX)) break
+      if (count === REQUESTS_MAX || (count > 0 && bytes > BATCHED_BYTES_MAX)) break
       count++
     }
     return this.#waiting.splice(0, count)
@@ -111,7 +111,7 @@ export class OwnerLink {
         return
       }
       if (lossEpoch > 0) this.#handleLoss()
-      // Confirm the leadership first: a deposed leader must not take its successor's ticket.
+      // Confirm the leadership first, so that a deposed leader cannot use up the new leader's one-time batch ticket.
       await state.peers.confirmLeadership(BATCH_MS_MAX)
       this.#ticket = ticket
       if (lossEpoch === 0) continue
@@ -121,7 +121,7 @@ export class OwnerLink {
     throw tryAgain(`another broker calls it as the leader of ${state.peers.own}`)
   }
 
-  /** Evicts members after the owner lost log records. Throws while a group with members changes its coordinator. */
+  /** Evicts group members after the other broker group lost records. Throws while a group is changing coordinator. */
   #handleLoss(): void {
     const { kafkaGroups, slots } = this.#parts.state
     for (const [name, { members }] of kafkaGroups.table.all)

@@ -17,8 +17,8 @@ export function andThen<Value, Result>(
 
 /**
  * Connects a consumer group coordinator with the owners: the broker groups that have the partitions and offsets. An
- * owner starts the requests about one consumer group in sending order, or never. So a commit sent in the turn of its
- * membership check cannot be applied after a read or commit of a later generation.
+ * owner starts a consumer group's requests in sending order, or never. So a valid member's offset commit cannot be
+ * applied after a read or commit of a later generation.
  */
 export class OwnerLinks {
   readonly #parts: GatewayParts
@@ -76,8 +76,8 @@ export class OwnerLinks {
   }
 
   /**
-   * Like `ask`, for several owners. Fails if one fails.
-   * @returns in the order of `asks`
+   * Sends each owner its own request. Fails if one fails.
+   * @returns the responses in the order of `asks`
    */
   askEach<Ask, Answer>(
     question: OwnerRequestType<Ask, Answer>,
@@ -90,7 +90,7 @@ export class OwnerLinks {
     return Promise.all(Array.from(asks, async ([owner, ask]) => this.ask(owner, question, group, ask)))
   }
 
-  /** Like `askEach`, with the same request for all other broker groups. */
+  /** Sends the same request to all other broker groups. Fails if one fails. */
   async askOthers<Ask, Answer>(
     question: OwnerRequestType<Ask, Answer>,
     group: string,
@@ -99,7 +99,7 @@ export class OwnerLinks {
     return this.askEach(question, group, new Map(this.others.map((owner) => [owner, ask])))
   }
 
-  /** Asks the other broker groups, and leaves out those that fail or are slow. Their links log why. */
+  /** Sends a request to the other broker groups, and omits the responses of those that fail or are slow. */
   async askRunning<Ask, Answer>(
     question: OwnerRequestType<Ask, Answer>,
     group: string,

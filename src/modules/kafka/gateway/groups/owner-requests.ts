@@ -49,9 +49,9 @@ export const BATCH_BYTES_MAX = 12 * 1024 * 1024
 const ownerRequest = struct({ name: string, group: string, slotEpoch: int64, body: bytes })
 /** The result of one request. For an error, `body` is the error text. */
 const outcome = struct({ errorCode: int16, body: bytes })
-/** A request batch. `lossEpoch` is the receiver's last data loss for which the coordinator evicted members. */
+/** A batch of coordinator requests. `lossEpoch` names the receiver's last data loss that the sender has handled. */
 const batch = struct({ from: string, ticket: string, lossEpoch: int32, questions: array(ownerRequest) })
-/** A batch response. Null `outcomes`: nothing ran. A non-zero `lossEpoch` is a data loss to be handled first. */
+/** A batch response. `outcomes` is null if no request ran. A non-zero `lossEpoch` reports an unhandled data loss. */
 const reply = struct({ ticket: string, lossEpoch: int32, outcomes: nullable(array(outcome)) })
 
 export type OwnerRequest = ValueOf<typeof ownerRequest>

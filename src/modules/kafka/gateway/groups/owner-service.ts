@@ -29,13 +29,13 @@ interface RegisteredHandler<Ask, Answer> {
   answer(group: string, ask: Ask, from: string): Answer | Promise<Answer>
 }
 
-/** Serves coordinators' request batches. Each uses up a one-time ticket, so an overtaken batch does nothing. */
+/** Serves request batches from group coordinators. Each needs a one-time ticket, so a delayed old batch is ignored. */
 export class OwnerService {
   readonly #parts: GatewayParts
   readonly #handlers = new Map<string, RegisteredHandler<unknown, unknown>>()
-  /** The next ticket of each coordinator. The random prefix invalidates the tickets of earlier leaders. */
+  /** The one-time ticket for each coordinator's next batch. Its random prefix invalidates those of earlier leaders. */
   readonly #tickets = new Map<string, { readonly prefix: string; count: number }>()
-  /** The highest epoch seen per slot. A new coordinator can call before this broker's catalogue shows it. */
+  /** The highest coordinator epoch seen per slot. A new coordinator can call before the local catalogue lists it. */
   readonly #slotEpochs = new Map<number, number>()
 
   constructor(parts: GatewayParts) {

@@ -10,11 +10,11 @@ import { warnOfRocketMqOnlyMessages } from './rocketmq-only-messages.ts'
 /** A remote member list is kept for its longest session timeout after its last renewal, but at least this long. */
 const KEPT_MS_MIN = 10_000
 
-const SKIPS_MAX = 29
+const SKIPPED_RENEWALS_MAX = 29
 
 interface RemoteGroup {
   readonly notice: MemberListUpdate
-  /** Time of the last renewal, plus the renewals that the coordinator may skip. */
+  /** Time of the member list's last renewal, plus the time of the renewals that its coordinator may skip. */
   renewedMs: number
   /** The catalogue revision at which the member list was last applied. */
   revision: number
@@ -42,7 +42,7 @@ export class RemoteMembers {
     owners.serve(RENEW_MEMBERS, (_, lease) => this.#renew(lease))
   }
 
-  /** Starts the expiry of the has-members flags that `#storeClaim` stored before this broker started. */
+  /** Starts to expire the stored flags, from before this broker's start, that say a group has remote members. */
   start(): void {
     for (const [name, { members, sessionMs }] of this.#parts.state.kafkaGroups.table.all)
       if (sessionMs > 0 && members === '' && !this.#groups.has(name))
@@ -55,7 +55,7 @@ export class RemoteMembers {
 
   drop(name: string): void {
     this.#groups.get(name)?.listed.clear()
-    if (this.#groups.delete(name)) this.#storeClaim(name, 0)
+    if (this.#groups.delete(name)) this.#storeHasMembersFlag(name, 0)
   }
 
   /** Drops the remote members of the groups that this broker now coordinates itself. */
@@ -91,11 +91,11 @@ export class RemoteMembers {
       const member = members.get(id) ?? { id, declared }
       member.declared = declared
       members.set(id, member)
-      listed.put(member)
+      listed.registerMember(member)
     }
-    if (this.#hasTopicOf(notice)) this.#adopt(name)
+    if (this.#hasTopicOf(notice)) this.#registerGroup(name)
     listed.assigned((id) => next.get(id)?.assigned ?? [])
-    this.#storeClaim(name, notice.sessionMs)
+    this.#storeHasMembersFlag(name, notice.sessionMs)
   }
 
   #hasTopicOf({ members }: MemberListUpdate): boolean {
@@ -103,7 +103,7 @@ export class RemoteMembers {
     return members.some(({ declared }) => declared.topics.some((topic) => topics.get(topic)))
   }
 
-  #adopt(group: string): void {
+  #registerGroup(group: string): void {
     try {
       adoptGroup(this.#parts, group)
     } catch (error) {
@@ -112,8 +112,8 @@ export class RemoteMembers {
     }
   }
 
-  /** Stores that a group has remote members. After a restart, that holds until an update, or for one session. */
-  #storeClaim(name: string, sessionMs: number): void {
+  /** Stores that a group has remote members. After a restart, the flag lasts until an update or a session timeout. */
+  #storeHasMembersFlag(name: string, sessionMs: number): void {
     const { table } = this.#parts.state.kafkaGroups
     const stored = table.get(name)
     // Do not touch an entry with stored members: it belongs to a slot that is moving.
@@ -126,8 +126,10 @@ export class RemoteMembers {
     const isOwner = leased.some(
       ([, { listed, notice }]) => listed.lacksPartitions || this.#hasTopicOf(notice),
     )
-    // Broker groups without the subscribed topics skip renewals, so together they get about one per round.
-    const skips = isOwner ? 0 : Math.min(Math.max(this.#parts.state.peers.groups.length - 2, 0), SKIPS_MAX)
+    // Let the coordinator skip renewals if no subscribed topic is here, so its load does not grow with the cluster.
+    const skips = isOwner
+      ? 0
+      : Math.min(Math.max(this.#parts.state.peers.groups.length - 2, 0), SKIPPED_RENEWALS_MAX)
     const answer = { count: leased.length, contested: [] as string[], skips }
     for (const [name, group] of leased) {
       const { listed, members, revision } = group

@@ -12,9 +12,9 @@ export interface Reader {
 }
 
 /** The members that could be the sender of a fetch for one partition. */
-class Candidates<Each> {
+class FetchCandidates<Each> {
   readonly #all = new StackSet<Each>()
-  readonly #unbound = new StackSet<Each>()
+  readonly #withoutFetcher = new StackSet<Each>()
   readonly #unboundByOffset = new Map<number, StackSet<Each>>()
   readonly #offsets = new Map<Each, number>()
 
@@ -25,7 +25,7 @@ class Candidates<Each> {
     const alike = this.#unboundByOffset.get(offset) ?? new StackSet<Each>()
     alike.add(reader)
     this.#unboundByOffset.set(offset, alike)
-    this.#unbound.add(reader)
+    this.#withoutFetcher.add(reader)
     this.#offsets.set(reader, offset)
   }
 
@@ -34,7 +34,7 @@ class Candidates<Each> {
     const offset = this.#offsets.get(reader)
     if (offset === undefined) return
     this.#offsets.delete(reader)
-    this.#unbound.delete(reader)
+    this.#withoutFetcher.delete(reader)
     const alike = this.#unboundByOffset.get(offset)
     alike?.delete(reader)
     if (alike?.newest === undefined) this.#unboundByOffset.delete(offset)
@@ -43,7 +43,7 @@ class Candidates<Each> {
   /** Picks the likeliest member. A member's first fetch is at its group's committed offset, if there is one. */
   bestFor(fetchOffset: number): Each | undefined {
     const fitting = this.#unboundByOffset.get(fetchOffset) ?? this.#unboundByOffset.get(NO_OFFSET)
-    return (fitting ?? this.#unbound).newest ?? this.#all.newest
+    return (fitting ?? this.#withoutFetcher).newest ?? this.#all.newest
   }
 }
 
@@ -53,8 +53,8 @@ class Candidates<Each> {
  */
 export class SameClientReaders<Each extends Reader> {
   readonly #readers = new Set<Each>()
-  /** Built lazily per partition. A connection looks up only one partition, however many it reads. */
-  readonly #byPartition = new Map<number, Candidates<Each>>()
+  /** The candidate members by partition. Built lazily, because a fetch connection looks up only one partition. */
+  readonly #byPartition = new Map<number, FetchCandidates<Each>>()
   readonly #offsetOf: (group: string, partition: number) => number | undefined
 
   constructor(offsetOf: (group: string, partition: number) => number | undefined) {
@@ -78,7 +78,7 @@ export class SameClientReaders<Each extends Reader> {
   /** The member that most likely sent a fetch. Members without a known fetch connection are preferred. */
   bestFor(partition: number, fetchOffset: number): Each | undefined {
     if (!this.#byPartition.has(partition)) {
-      this.#byPartition.set(partition, new Candidates())
+      this.#byPartition.set(partition, new FetchCandidates())
       for (const reader of this.#readers)
         if (reader.partitions.has(partition)) this.#addCandidate(reader, partition)
     }

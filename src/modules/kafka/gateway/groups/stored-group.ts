@@ -33,7 +33,7 @@ export function storedFormOf(group: ClassicGroupSnapshot): StoredMembers {
   return { protocolType, generation, sessionMs, members: encoded.toString('base64') }
 }
 
-/** @throws MqError badBody */
+/** Decodes a stored classic group with its members. @throws MqError badBody */
 export function decodeClassicGroup({
   generation,
   members: text,

@@ -24,7 +24,7 @@ const usage = struct({ isUsed: bool, digest: string, mayExpire: bool })
 
 type Usage = ValueOf<typeof usage>
 
-/** Asks a broker group for a group's usage. `mayExpire` reads queues, so it is computed only if asked with true. */
+/** Asks a broker group whether a consumer group is in use. The argument requests the costly `mayExpire` field. */
 const GET_USAGE = defineOwnerRequest({ name: 'get usage', ask: bool, answer: usage, isSoft: true })
 
 /** Deletes a group if it is still unused and its offsets match one of the digests. Responds whether it did. */
@@ -41,7 +41,7 @@ export class UnusedGroups {
   readonly #owners: OwnerLinks
   readonly #startedMs: number
   /** Groups with a join or commit since the last check. */
-  #used = new Set<string>()
+  #recentlyUsedGroups = new Set<string>()
   #timer: Timer | undefined
   #isStopped = false
 
@@ -51,12 +51,12 @@ export class UnusedGroups {
     this.#startedMs = parts.broker.host.clock.monoMs()
     this.#owners = owners
     owners.serve(GET_USAGE, (name, isDue) => this.#usageOf(name, isDue))
-    owners.serve(EXPIRE_GROUP, (name, digests) => this.#deleteHere(name, digests))
+    owners.serve(EXPIRE_GROUP, (name, digests) => this.#deleteLocally(name, digests))
   }
 
   /** Marks a group as used. Called for a join, and for a commit without a member. */
   markUsed(name: string): void {
-    this.#used.add(name)
+    this.#recentlyUsedGroups.add(name)
     this.#parts.state.kafkaGroups.endIdle(name)
     this.scheduleCheck()
   }
@@ -78,15 +78,15 @@ export class UnusedGroups {
 
   async #checkAll(): Promise<void> {
     const { broker, state } = this.#parts
-    const [used, slices] = [this.#used, new WorkSlices(broker.host.clock)]
-    this.#used = new Set()
+    const [used, slices] = [this.#recentlyUsedGroups, new WorkSlices(broker.host.clock)]
+    this.#recentlyUsedGroups = new Set()
     for (const name of state.kafkaGroups.table.all.keys()) {
       if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
       if (this.#isStopped) return
       try {
         if (state.slots.isServed(name)) await this.#check(name, used.has(name))
       } catch (error) {
-        // End this round silently: the link has already logged which broker group is down.
+        // End this check silently, because `OwnerLink` has already logged which broker group is down.
         if (error instanceof Refusal && error.code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return
         // Continue, so that one unreadable queue does not block the expiry of all later groups.
         this.#failed(error)
@@ -108,10 +108,10 @@ export class UnusedGroups {
     const isDue = ages && idleMs >= retentionMs
     const others = await this.#owners.askOthers(GET_USAGE, name, isDue)
     if (this.#isUnchanged(name, stored))
-      await this.#decide(name, stored, [this.#usageOf(name, isDue), ...others], { ages, idleMs })
+      await this.#updateIdleOrDelete(name, stored, [this.#usageOf(name, isDue), ...others], { ages, idleMs })
   }
 
-  async #decide(
+  async #updateIdleOrDelete(
     name: string,
     stored: StoredKafkaGroup,
     all: readonly Usage[],
@@ -141,7 +141,7 @@ export class UnusedGroups {
       !this.#isStopped &&
       slots.isServed(name) &&
       kafkaGroups.table.get(name) === stored &&
-      !this.#used.has(name)
+      !this.#recentlyUsedGroups.has(name)
     )
   }
 
@@ -190,10 +190,10 @@ export class UnusedGroups {
   /** Deletes a group everywhere, at the coordinator last, so that a later check finds what a failure left over. */
   async #delete(name: string, stored: StoredKafkaGroup, digests: readonly string[]): Promise<boolean> {
     const deleted = await this.#owners.askOthers(EXPIRE_GROUP, name, digests)
-    return !deleted.includes(false) && this.#isUnchanged(name, stored) && this.#deleteHere(name, digests)
+    return !deleted.includes(false) && this.#isUnchanged(name, stored) && this.#deleteLocally(name, digests)
   }
 
-  #deleteHere(name: string, digests: readonly string[]): boolean {
+  #deleteLocally(name: string, digests: readonly string[]): boolean {
     if (this.#isUsed(name) || !digests.includes(this.#digestOf(name))) return false
     this.#parts.broker.deletions.deleteGroup(name, true, { keepsRetries: true })?.catch(this.#failed)
     return true

@@ -28,7 +28,7 @@ export function admitBatch(parts: GatewayParts, sent: SentBatch): AdmittedBatch 
   if (!isTopic(found)) throw new Refusal(found.errorCode, found.errorMessage)
   const queueId = requireQueue(found, index)
   const topic = found.local as Topic
-  parts.state.usedTopics.note(topic.name)
+  parts.state.usedTopics.markUsed(topic.name)
   if (!isWritable(topic.config.perm & settings.brokerPermission))
     throw new MqError(
       'noPermission',

@@ -44,14 +44,14 @@ export class BatchAppender {
   readonly #broker: Broker
   readonly #sender: RecordSender
   readonly #check: RecordCheck
-  readonly #walk = new KafkaRecordCursor()
-  readonly #form = new StoredForm()
+  readonly #recordCursor = new KafkaRecordCursor()
+  readonly #storedForm = new StoredForm()
   readonly #marks = new ProducerMarkWriter()
   #batch: AdmittedBatch | undefined
   #records: Buffer = Buffer.alloc(0)
   #whole: Buffer | undefined
   #isIndexed = false
-  /** How many leading records of the batch were already stored before a crash, and below their first offset. */
+  /** How many leading records of the batch were stored before a crash. `#storedOffset` is their first offset. */
   #storedCount = 0
   #storedOffset = 0
   /** Offset in the queue of the first record that is written. */
@@ -71,7 +71,7 @@ export class BatchAppender {
     return this.#currentBatch().header.producerId < 0 || this.#broker.producers.isKnown(this.#sender.queue)
   }
 
-  /** Whether the batch is stored whole. Not if a crash left a part stored singly, or the feature level fell. */
+  /** Whether the batch is stored as one record. Not if a crash left it partly stored, or the feature level fell. */
   get isWhole(): boolean {
     return this.#whole !== undefined && this.#storedCount === 0 && this.#parts.state.topicForms.isAllowed
   }
@@ -100,7 +100,7 @@ export class BatchAppender {
     this.#isIndexed =
       whole !== undefined && this.#parts.state.topicForms.isIndexed(topic.name, this.#parts.settings)
     this.#records = records
-    this.#walk.begin(records, 0, records.length, header.count)
+    this.#recordCursor.begin(records, 0, records.length, header.count)
     this.#check.begin()
   }
 
@@ -116,7 +116,7 @@ export class BatchAppender {
    */
   check(stepsMax: number): boolean {
     const batch = this.#currentBatch()
-    const walk = this.#walk
+    const walk = this.#recordCursor
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) {
         this.#check.end()
@@ -190,14 +190,14 @@ export class BatchAppender {
     else this.#sender.reserve(count, this.#singlesBytesMax(), sent)
     this.#assignOffsetAndTime()
     if (header.producerId >= 0) this.#marks.begin(header)
-    this.#walk.begin(this.#records, 0, this.#records.length, header.count)
+    this.#recordCursor.begin(this.#records, 0, this.#records.length, header.count)
   }
 
   /** @returns whether all records are written */
   write(stepsMax: number): boolean {
     const { header, policy, sent } = this.#currentBatch()
-    const walk = this.#walk
-    const form = this.#form
+    const walk = this.#recordCursor
+    const form = this.#storedForm
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) return true
       if (walk.index < this.#storedCount) continue
@@ -248,7 +248,7 @@ export class BatchAppender {
   #checkReplicas(): void {
     const { sent } = this.#currentBatch()
     const { refusal } = this.#broker.confirmations
-    // NOT_ENOUGH_REPLICAS tells the client that nothing of the batch is stored, so it needs a count of 0.
+    // Refuse only if no record is stored yet, because NOT_ENOUGH_REPLICAS tells the client that nothing was stored.
     if (this.#storedCount === 0 && refusal !== undefined)
       throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
     if (this.#storedCount === 0 && this.#broker.confirmations.lacksInSyncReplicas(sent.copies))
@@ -277,14 +277,14 @@ export class BatchAppender {
     const { header, sent } = this.#currentBatch()
     const { queue } = this.#sender
     const storedCount = this.#storedCount
-    if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
+    if (header.producerId >= 0) this.#broker.producers.recordAppend(queue, header, this.#offset, storedCount)
     sent.baseOffset = storedCount > 0 ? this.#storedOffset : this.#offset
     sent.logEnd = this.#broker.store.log.end
     this.#updateNeedsSync()
     sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
   }
 
-  /** Gives a duplicate batch the append time of its original, which can be read once the original is confirmed. */
+  /** Gives a duplicate batch the append time of the original batch, once the store has confirmed the original. */
   #withOriginalTime<Outcome>(confirmed: Promise<Outcome>): Promise<Outcome> {
     const { sent, topic } = this.#currentBatch()
     const { policies, store } = this.#broker

@@ -18,9 +18,9 @@ const SMALL_BYTES_MAX = 1024 * 1024
 const SMALL_WHOLE_COUNT_MAX = 16 * 1024
 const SMALL_RECOMPRESSED_BYTES_MAX = 64 * 1024
 
-/** Work steps of a large batch between two clock checks. `READINGS_PER_SLICE` limits the checks per turn. */
+/** Work steps of a large batch between two clock checks. `CLOCK_READS_PER_SLICE` limits the checks per turn. */
 const STEPS_AT_ONCE = 128
-const READINGS_PER_SLICE = 64
+const CLOCK_READS_PER_SLICE = 64
 
 /** Checking a record without writing it counts as this fraction of its work steps. */
 const CHECK_SHARE = 1 / 4
@@ -42,7 +42,7 @@ export class BatchStore {
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
-    this.#slices = new WorkSlices(parts.broker.host.clock, READINGS_PER_SLICE * STEPS_PER_CLOCK_READ)
+    this.#slices = new WorkSlices(parts.broker.host.clock, CLOCK_READS_PER_SLICE * STEPS_PER_CLOCK_READ)
     this.#smallAppender = new BatchAppender(parts)
   }
 
@@ -127,14 +127,14 @@ export class BatchStore {
         if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#pause(appender)
       if (!appender.checkSequence()) return records.length
       if (appender.isWhole) appender.appendWhole()
-      else await this.#stage(appender)
+      else await this.#writeInSlices(appender)
       return records.length
     } finally {
       appender.release()
     }
   }
 
-  async #stage(appender: BatchAppender): Promise<void> {
+  async #writeInSlices(appender: BatchAppender): Promise<void> {
     appender.open(true)
     while (!appender.write(STEPS_AT_ONCE))
       if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#pause(appender)

@@ -6,8 +6,8 @@ import { int64At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
 const PRODUCER_FLAGS = BatchFlag.COMPRESSION_MASK | BatchFlag.TRANSACTIONAL
 
 /**
- * Sets a batch's max timestamp and timestamp type, as Kafka does. Time searches rely on that field, and some producers
- * omit it. Most batches have both already, and keep their CRC.
+ * Sets a batch's max timestamp and timestamp type, as Kafka does: time searches rely on them, and some producers omit
+ * them. The CRC is recomputed only if they change.
  */
 export function setBatchTime(batch: Buffer, latestMs: number, isAppendTime: boolean): void {
   const sent = uint16At(batch, BatchAt.ATTRIBUTES)

@@ -69,7 +69,7 @@ export function produceApiFamily(given: GatewayParts): ApiFamily {
   return { handlers: [handler], stop }
 }
 
-/** @throws Refusal INVALID_REQUIRED_ACKS */
+/** Checks the `acks` value of a Produce request. @throws Refusal INVALID_REQUIRED_ACKS */
 function admit({ acks }: ProduceRequest, { clientId, connection }: KafkaCaller): void {
   connection.producesAs ??= clientId
   if (Math.abs(acks) > 1)

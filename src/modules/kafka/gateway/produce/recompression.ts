@@ -1,7 +1,7 @@
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { ZSTD_LEVEL } from '../../../../base/host/real/optional-codecs.ts'
-import { compressRecords, isPortable } from '../../../../protocol/batch/batch-compression.ts'
+import { compressRecords, isReadableByAll } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt, type BatchCompression, COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
 import { withRecords } from '../../../../protocol/batch/batch-rewrite.ts'
 import { ZSTD_LEVEL_MAX } from '../kafka-setting-effects.ts'
@@ -21,7 +21,7 @@ export function newCompressionOf(
   const wanted = policy.isUncompressed ? 'none' : COMPRESSIONS.find((each) => each === type)
   if (wanted !== undefined && wanted !== header.compression) return wanted
   // Recompress an unusual encoding, because some consumers of the partition could not read it.
-  const isKept = isPortable(header.compression, sent.bytes.subarray(BatchAt.RECORDS), records)
+  const isKept = isReadableByAll(header.compression, sent.bytes.subarray(BatchAt.RECORDS), records)
   return isKept ? undefined : header.compression
 }
 

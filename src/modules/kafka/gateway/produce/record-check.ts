@@ -2,7 +2,7 @@ import type { FormatFeature } from '../../../../base/release.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
 import type { KafkaRecordCursor } from '../../../../protocol/batch/kafka-record-cursor.ts'
-import { storedBytesMax } from '../../../../protocol/batch/stored-form.ts'
+import { storedSizeUpperBound } from '../../../../protocol/batch/stored-form.ts'
 import { STORED_BODY_BYTES_MAX } from '../../../../protocol/model/body-limits.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { NO_TIME, TIME_MS_MAX, TIME_MS_MIN } from '../records/record-time.ts'
@@ -24,7 +24,7 @@ export class InvalidRecords extends Refusal {
 
 /** Validates a batch's records against their topic's settings, and measures them. One instance is reused. */
 export class RecordCheck {
-  /** Upper bounds for the stored size (body and properties) of all records, and below of the largest one. */
+  /** Upper bound for the stored size (body and properties) of all records. `largestBytesMax` bounds the largest one. */
   bytesMax = 0
   largestBytesMax = 0
   /** The latest record timestamp. Not set for a topic with LogAppendTime. */
@@ -55,7 +55,7 @@ export class RecordCheck {
     if (record.keyBytes < 0 && policy.isCompacted)
       this.#addError(index, 'has no key, but the topic is compacted')
     else if (!policy.hasAppendTime) this.#addTime(index, header.baseTimeMs + record.timeDelta, policy)
-    const storedBytes = storedBytesMax(record)
+    const storedBytes = storedSizeUpperBound(record)
     if (storedBytes > STORED_BODY_BYTES_MAX && bytes > this.#broker.settings.maxMessageSize)
       throw new Refusal(
         ErrorCode.MESSAGE_TOO_LARGE,

@@ -39,7 +39,7 @@ export interface ProduceParts extends GatewayParts {
 export interface QuotaAdmission {
   /** When the request arrived. The timeout for the quota wait starts here. */
   readonly arrivedMs: number
-  /** Whether the quotas let one batch pass, and so all. If each batch waited separately, the client would give up. */
+  /** Whether the quotas have passed one batch, which admits the rest too. Separate waits would time out the client. */
   isAllowed: boolean
 }
 
@@ -49,7 +49,7 @@ export class RunningProduce implements BatchOwner {
   readonly request: ProduceRequest
   readonly #parts: ProduceParts
   readonly #quotaAdmission: QuotaAdmission
-  /** The start of the timeout for replica and sync confirmations. */
+  /** When the request was received. The timeout for replication and disk sync starts then. */
   readonly #receivedMs: number
   readonly #batches: SentBatch[] = []
   readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
@@ -155,7 +155,7 @@ export class RunningProduce implements BatchOwner {
         steps += BATCH_STEPS + batches.stepsOf(batch, bytes)
       } catch (error) {
         this.#refuse(sent, error)
-        // Count a refusal as expensive, because a small batch may have been decompressed to many bytes.
+        // Charge a refused batch as much work, because even a small one may have been decompressed to many bytes.
         steps += SLOW_STEPS + sent.bytes.length
       }
       sent.forgetBytes()

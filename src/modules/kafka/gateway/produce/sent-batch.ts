@@ -24,7 +24,7 @@ const OUTCOME_MESSAGES: Readonly<Record<Exclude<AppendOutcome, 'stored'>, string
   notWritable: 'the batch could not be written',
 }
 
-/** An invalid record of a refused batch (KIP-467). Clients report another error for the other records. */
+/** An invalid record of a refused batch (KIP-467), as named in the Produce response. */
 export interface RecordError {
   readonly batchIndex: number
   readonly message: string

@@ -25,9 +25,8 @@ interface Gap {
 }
 
 /**
- * Gives the batches in flight behind a retriable failure the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER. After
- * that code librdkafka takes a new epoch for all partitions, so a batch that is stored but not confirmed would be
- * stored again.
+ * Gives the batches in flight behind a retriable failure the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER. That
+ * code makes librdkafka bump its producer epoch, so a stored but unconfirmed batch would be stored twice.
  */
 export class SequenceGaps {
   /** The sequence gaps of each connection, keyed by partition and topic. */

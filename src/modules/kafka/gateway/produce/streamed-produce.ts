@@ -14,10 +14,10 @@ const ITEM_BYTES = 128
 /** Maximum error messages in one response. Later errors have only their codes. */
 const ERROR_TEXTS_MAX = 64
 
-/** After this many bytes (Kafka's request size limit), a topic's batches wait for the quotas again. */
+/** A streamed request checks a topic's quotas again after this many bytes, which is Kafka's request size limit. */
 const ALLOWED_BYTES_MAX = 100 * 1024 * 1024
 
-const TIMEOUTS: ReadonlySet<number> = new Set([
+const TIMEOUT_ERROR_CODES: ReadonlySet<number> = new Set([
   ErrorCode.REQUEST_TIMED_OUT,
   ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
 ])
@@ -61,7 +61,7 @@ export class StreamedProduce implements PartSink {
 
   handlePart(part: BodyPart): void {
     if (part.kind === 'batch') this.#store(this.#topics.at(-1) as SentTopic, part)
-    else if (part.kind === 'end') this.#ended()
+    else if (part.kind === 'end') this.#respondIfAllEnded()
     else if (part.kind === 'topic') {
       const { name } = part
       this.#topics.push({ name, partitions: [], arrivedMs: this.#arrivedMs, isAllowed: false, bytes: 0 })
@@ -73,7 +73,7 @@ export class StreamedProduce implements PartSink {
     topic.bytes += records.length
     if (topic.bytes > ALLOWED_BYTES_MAX) topic.isAllowed = false
     const request = { ...this.#request, topics: [{ name: topic.name, partitions: [{ index, records }] }] }
-    // As in Kafka, transfer time does not count. After one timeout it does, so that batch timeouts do not add up.
+    // As in Kafka, the timeout excludes transfer time, until one batch times out: batch timeouts must not add up.
     const receivedMs = this.#hasTimedOut ? this.#arrivedMs : this.#parts.broker.host.clock.monoMs()
     const produce = new RunningProduce(this.#parts, request, this.#callFor(topic, index), receivedMs, topic)
     try {
@@ -90,7 +90,7 @@ export class StreamedProduce implements PartSink {
     produce.start()
   }
 
-  /** Returns a call whose response becomes the next result of a topic. */
+  /** Creates the call for one batch, which adds the batch's result to its topic's response. */
   #callFor({ partitions }: SentTopic, index: number): Call<ProduceResponse> {
     const whole = this.#call
     const { clientId, connection, version } = whole
@@ -99,7 +99,7 @@ export class StreamedProduce implements PartSink {
     const end = (result: Result = {}): void => {
       if (partitions[at] !== pending) return
       partitions[at] = this.#copyResult(index, result)
-      this.#ended()
+      this.#respondIfAllEnded()
       connection.onWaitEnd()
     }
     this.#openCount++
@@ -124,7 +124,7 @@ export class StreamedProduce implements PartSink {
     { baseOffset, errorCode, errorMessage, logAppendTimeMs, logStartOffset, recordErrors: all = [] }: Result,
   ): Result {
     if (!errorCode) return { index, baseOffset, logAppendTimeMs, logStartOffset }
-    this.#hasTimedOut ||= TIMEOUTS.has(errorCode)
+    this.#hasTimedOut ||= TIMEOUT_ERROR_CODES.has(errorCode)
     this.#firstError ??= new Refusal(errorCode, errorMessage ?? '')
     const recordErrors = all.slice(0, Math.max(RECORD_ERRORS_MAX - this.#recordErrorCount, 1))
     this.#recordErrorCount += recordErrors.length
@@ -142,7 +142,7 @@ export class StreamedProduce implements PartSink {
     this.#call.connection.countMemory(bytes)
   }
 
-  #ended(): void {
+  #respondIfAllEnded(): void {
     if (--this.#openCount > 0) return
     const call = this.#call
     this.#countMemory(-this.#heldBytes)

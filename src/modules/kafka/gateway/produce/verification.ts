@@ -37,7 +37,7 @@ export function verifyTransactional(
     )
   }
   if (mayHaveLostRecords(parts, state, epoch)) throw lostBranchRefusal(caller)
-  // Check the epoch first: Kafka Streams recovers from this error, but stops at the next one.
+  // Check the epoch before the partition: Kafka Streams recovers only from the epoch error.
   if (producerTransactions.newestEpochOf(state) !== epoch)
     throw new Refusal(
       ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -68,7 +68,7 @@ function mayHaveLostRecords(
   )
 }
 
-/** The refusal for a missing transaction branch. This broker group cannot tell if it never had it, or lost it. */
+/** The refusal if this broker group lacks its part of a transaction, whether that was lost or never begun. */
 function lostBranchRefusal(caller: KafkaCaller): Refusal {
   return new Refusal(
     isStreams(caller) ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.INVALID_TXN_STATE,

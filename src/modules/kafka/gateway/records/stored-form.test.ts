@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { BatchError } from '../../../../protocol/batch/batch-error.ts'
 import { KafkaRecordCursor } from '../../../../protocol/batch/kafka-record-cursor.ts'
 import { RecordContent } from '../../../../protocol/batch/record-content.ts'
-import { StoredForm, storedBytesMax } from '../../../../protocol/batch/stored-form.ts'
+import { StoredForm, storedSizeUpperBound } from '../../../../protocol/batch/stored-form.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../../protocol/message/message-body.ts'
 import {
   PropertyName,
@@ -35,7 +35,7 @@ function messageOf(record: TestRecord): Message {
   const properties = form.properties.subarray(0, form.propertiesEnd)
   assert.ok(isUtf8(properties))
   assert.ok(properties.length < 31 * 1024, 'a retry has room')
-  assert.ok(properties.length + form.bodyEnd - form.bodyAt <= storedBytesMax(walk))
+  assert.ok(properties.length + form.bodyEnd - form.bodyAt <= storedSizeUpperBound(walk))
   return {
     body: Buffer.from(form.body.subarray(form.bodyAt, form.bodyEnd)),
     properties: parseProperties(properties.toString()),

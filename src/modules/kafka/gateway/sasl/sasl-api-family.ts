@@ -14,7 +14,7 @@ import { ScramLogin } from './scram.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
 
-/** The login for a broker without users. The handshake has no error text, so the first SASL message fails. */
+/** The SASL login at a broker without users. It refuses the first message, as the handshake has no error text. */
 const NO_USERS: Login = {
   step: () => {
     throw new LoginRefused(

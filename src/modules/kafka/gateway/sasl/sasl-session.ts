@@ -8,7 +8,7 @@ import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type Login, LoginRefused } from './mechanism.ts'
 
-/** The time limit, and below the request size limit, for a client that has not logged in. */
+/** The time limit for a client to log in. `LOGIN_REQUEST_BYTES_MAX` limits its requests until then. */
 export const LOGIN_MS_MAX = 10_000
 export const LOGIN_REQUEST_BYTES_MAX = 16 * 1024
 

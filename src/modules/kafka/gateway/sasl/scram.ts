@@ -27,7 +27,7 @@ interface Challenge {
   readonly user: string
   readonly header: string
   readonly nonce: string
-  /** The beginning of the text that both sides sign. */
+  /** The beginning of SCRAM's AuthMessage, the text that both sides sign. */
   readonly signed: string
 }
 
@@ -53,8 +53,8 @@ export class ScramLogin implements Login {
     const [, header, actsAs = '', bare, name = '', clientNonce] = CLIENT_FIRST.exec(text) ?? []
     if (header === undefined)
       throw new LoginRefused('the first message of SCRAM is invalid, or asks for channel binding')
-    const user = unescaped(name)
-    checkAuthorizationId(unescaped(actsAs), user)
+    const user = unescapeSaslName(name)
+    checkAuthorizationId(unescapeSaslName(actsAs), user)
     const nonce = `${clientNonce}${random.bytes(NONCE_BYTES).toString('hex')}`
     const { iterations, salt } = keys.saltingOf(this.#hash, user, authority.principal(user))
     const reply = `r=${nonce},s=${salt.toString('base64')},i=${iterations}`
@@ -73,14 +73,14 @@ export class ScramLogin implements Login {
     const signed = `${challenge.signed},${withoutProof}`
     const proof = Buffer.from(proofText, 'base64')
     const principal = authority.principal(user)
-    let key = principal && (principal.hashes?.[hash] ?? keys.proven[hash].get(principal))
+    let key = principal && (principal.hashes?.[hash] ?? keys.verifiedKeys[hash].get(principal))
     // Every refusal costs a key derivation, so that timing does not reveal whether the user exists.
     if (!isValidProof(hash, key, signed, proof)) {
       const salting = keys.saltingOf(hash, user, principal)
       key = await keys.derive(hash, { password: principal?.secret ?? '', salting }, isWanted)
     }
     if (!isValidProof(hash, key, signed, proof) || !principal) throw new LoginRefused(WRONG_CREDENTIALS)
-    keys.proven[hash].set(principal, key)
+    keys.verifiedKeys[hash].set(principal, key)
     return { reply: Buffer.from(`v=${hmac(hash, key.serverKey, signed).toString('base64')}`), principal }
   }
 }
@@ -96,6 +96,6 @@ function isValidProof(
   return timingSafeEqual(createHash(hash).update(clientKey).digest(), key.storedKey)
 }
 
-function unescaped(name: string): string {
+function unescapeSaslName(name: string): string {
   return name.replace(/=2C|=3D/g, (escaped) => (escaped === '=2C' ? ',' : '='))
 }

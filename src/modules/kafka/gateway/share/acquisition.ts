@@ -22,9 +22,9 @@ export interface AcquisitionSource extends LedPartition {
   readonly records: Buffer[]
   /** The acquired offset ranges as flat triples: `from, end, deliveryCount, from, ...`. */
   readonly acquired: number[]
-  /** Offset after `records`. Clients require batches in ascending order. */
+  /** The offset after the batches collected so far. Clients require batches in ascending order. */
   recordsEnd: number
-  /** How many offsets a read covers per requested record. It doubles while reads run into offset gaps. */
+  /** Offsets to read per requested record. It doubles while reads find offsets without records. */
   stretch: number
   needsSingles: boolean
 }
@@ -36,7 +36,7 @@ interface AcquisitionContext {
   readonly settings: GroupSettings
 }
 
-/** Reads and locks the records of one ShareFetch response. Each read locks in the same turn, so none is wasted. */
+/** Reads and locks the records of one ShareFetch response. Records are locked in the turn in which they are read. */
 export class Acquisition {
   count = 0
   /** Set when a limit is reached, or by the fetch to stop the acquisition. */

@@ -32,7 +32,7 @@ const READ_POSITIONS = defineOwnerRequest({
 })
 const STORE_OFFSETS = defineOwnerRequest({ name: 'store share offsets', ask: EMPTY_BODY, answer: EMPTY_BODY })
 
-/** Timeout for syncing share offsets to disk. Offset commits of other groups wait behind this sync. */
+/** Timeout for syncing share offsets to disk. It is short, because other groups' offset commits wait behind it. */
 const SYNC_MS_MAX = 2000
 
 type Position = ValueOf<typeof position>
@@ -65,9 +65,7 @@ export function shareOffsetHandlers(parts: ShareParts, coordinator: GroupCoordin
   return [describing, alterHandler(parts, coordinator), deleteHandler(parts, coordinator)]
 }
 
-/**
- * Handles AlterShareGroupOffsets, which creates the group. It syncs: after a crash, the group would start at the end.
- */
+/** Handles AlterShareGroupOffsets, which creates the group. Offsets are synced: losing them would skip records. */
 function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   return defineHandler({
     api: AlterShareGroupOffsets,

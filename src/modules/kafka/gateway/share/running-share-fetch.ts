@@ -22,7 +22,7 @@ interface TopicPartitionId {
   readonly partition: number
 }
 
-/** Runs one ShareFetch after its acknowledgements. Records are locked only just before the response, not in waits. */
+/** Runs one ShareFetch after its acknowledgements. It locks records only right before it responds. */
 export class RunningShareFetch {
   readonly #parts: ShareParts
   readonly #session: ShareSession
@@ -188,7 +188,7 @@ export class RunningShareFetch {
     const { partitions, state } = this.#parts
     const { group } = this.#session
     try {
-      state.usedTopics.note(led.topic.name)
+      state.usedTopics.markUsed(led.topic.name)
       await partitions.begin(group, led.view, () => !this.#isCancelled && !led.topic.isDeleted)
     } catch (error) {
       this.#failRead(led, error)

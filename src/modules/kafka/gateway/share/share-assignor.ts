@@ -1,4 +1,4 @@
-/** Members per partition: enough that a slow or dead one blocks nothing. More would all wake for each record. */
+/** Members per partition: enough that a slow or dead one blocks nothing, but few, as each record wakes them all. */
 const MEMBERS_PER_PARTITION = 8
 
 /** Returns the partitions of each subscriber of a topic. Every subscriber gets one, and small groups share all. */

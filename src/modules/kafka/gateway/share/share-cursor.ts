@@ -29,7 +29,7 @@ export class ShareCursor<Holder> {
   readonly #unfinished = new IdSet()
   readonly #cursor: Cursor
   #end: number
-  /** The end of the finished offsets: no offset from here on is finished. */
+  /** No offset from this one on is finished (accepted or rejected). */
   #doneEnd: number
   /** The number of failed deliveries, by offset. */
   readonly #failedDeliveries = new Map<number, number>()
@@ -50,7 +50,7 @@ export class ShareCursor<Holder> {
     return this.#unfinished.rangesFrom(0, 1)[0] ?? this.#end
   }
 
-  /** The first offset available for delivery. Beyond all offsets if there is none. */
+  /** The first offset available for delivery. Higher than any real offset if there is none. */
   get head(): number {
     return this.#cursor.head
   }
@@ -76,7 +76,7 @@ export class ShareCursor<Holder> {
     return this.#failedDeliveries.size === 0 ? 0 : (this.#failedDeliveries.get(offset) ?? 0)
   }
 
-  /** How many offsets from `head` on one read should cover to get `wanted` records. */
+  /** How many offsets one read should cover, from the first available one, to get `wanted` records. */
   spanOf(wanted: number): number {
     const { head, released } = this.#cursor
     if (released.length === 0) return this.#cursor.readSpanOf(wanted)
@@ -144,7 +144,7 @@ export class ShareCursor<Holder> {
     for (const { dueMs, runs } of locks) this.lock(holder, subtractRanges(runs, all), dueMs)
     this.lock(holder, renewed, rules.dueMs)
     const exhausted: number[] = []
-    // Put the offsets back in descending order, which keeps the cursor sorted.
+    // Release the offsets in descending order, which keeps the stack of released offsets sorted.
     for (const offset of [...idsOf(released)].reverse()) {
       const count = this.failedDeliveriesOf(offset) + 1
       this.#failedDeliveries.set(offset, count)
@@ -167,7 +167,7 @@ export class ShareCursor<Holder> {
   }
 }
 
-/** Appends an offset and its count to ascending flat triples: `from, end, count, from, ...`. */
+/** Appends an offset and its delivery count to a flat list of ascending ranges: `from, end, count, from, ...`. */
 export function pushCounted(ranges: number[], offset: number, count: number): void {
   const { length } = ranges
   if (length > 0 && ranges[length - 2] === offset && ranges[length - 1] === count)

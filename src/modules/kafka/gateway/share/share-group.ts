@@ -74,9 +74,9 @@ export class ShareGroup implements CoordinatedGroup {
   constructor(live: LiveGroup, { generation, members }: StoredKafkaGroup) {
     this.#live = live
     this.generation = generation
-    for (const [id, declared] of records.decode(members)) this.#put(id, declared)
+    for (const [id, declared] of records.decode(members)) this.#putMember(id, declared)
     this.#assign()
-    // Topics may have changed since the stored epoch, so make the first heartbeat start a new one.
+    // Topics may have changed since the group was stored, so make the first heartbeat start a new group epoch.
     this.#topicStamps.clear()
   }
 
@@ -92,7 +92,7 @@ export class ShareGroup implements CoordinatedGroup {
   heartbeat(id: string, declared: ShareDeclaration): ShareMember {
     const known = this.#byId.get(id)
     const isSame = known !== undefined && isDeepStrictEqual(known.declared, declared)
-    const member = isSame ? known : this.#put(id, declared)
+    const member = isSame ? known : this.#putMember(id, declared)
     this.#renew(member)
     this.#live.listed.recordHeartbeat(member)
     if (
@@ -128,12 +128,12 @@ export class ShareGroup implements CoordinatedGroup {
     return groupSettingsOf(this.#live.parts, this.#live.name).shareSessionMs
   }
 
-  #put(id: string, declared: ShareDeclaration): ShareMember {
+  #putMember(id: string, declared: ShareDeclaration): ShareMember {
     const member = this.#byId.get(id) ?? { id, declared, epoch: this.generation, dueMs: 0, assignment: [] }
     member.declared = declared
     this.#byId.set(id, member)
     this.#renew(member)
-    this.#live.listed.put(member)
+    this.#live.listed.registerMember(member)
     return member
   }
 

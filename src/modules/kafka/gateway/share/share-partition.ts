@@ -12,10 +12,10 @@ export class SharePartition {
   readonly queue: ConsumeQueue
   /** Fetches that wait for a released record or a free lock. */
   readonly waiters = new Set<() => void>()
-  /** Whether this offset, or a lower one, is on disk. Otherwise a crash could make the group skip records. */
+  /** Whether the group's start offset, or a lower one, is on disk. Otherwise a crash could make it skip records. */
   isStored = false
   readonly #parts: GatewayParts
-  /** The start offset, and below the progress, as last read from or written to the tables. */
+  /** The start offset as last read from or written to the tables. `#progress` is the same for the finished offsets. */
   #start: number
   #progress: ShareProgress | undefined
   #isReplaced = false

@@ -36,7 +36,7 @@ export class SharePartitions {
   }
 
   /**
-   * Gives a group its first offset in a queue, by `share.auto.offset.reset`.
+   * Initializes a share group's start offset in a queue, by `share.auto.offset.reset`.
    * @throws the disk's error
    */
   async begin(group: string, view: QueueView, isWanted: () => boolean): Promise<void> {

@@ -49,7 +49,7 @@ export function requireMemberId(memberId: string | null): string {
   throw invalidRequest(`a member id must have 1 to ${MEMBER_ID_LENGTH_MAX} characters`)
 }
 
-/** @returns a topic that the caller may consume, or the code of an error */
+/** Resolves a topic that the caller may consume. @returns the topic, or a Kafka error code */
 export function consumedTopic(
   parts: GatewayParts,
   caller: KafkaCaller,

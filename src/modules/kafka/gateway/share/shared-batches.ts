@@ -56,7 +56,7 @@ export class SharedBatches implements BatchTarget {
     return batches
   }
 
-  /** Whether a batch is a marker or is aborted. Share consumers do not drop aborted records themselves. */
+  /** Whether to withhold a marker or an aborted batch, because share consumers do not drop those themselves. */
   #isHidden(batch: Buffer, offset: number, readsCommitted: boolean): boolean {
     const { queue } = this.#view
     const attributes = batch.readInt16BE(BatchAt.ATTRIBUTES)

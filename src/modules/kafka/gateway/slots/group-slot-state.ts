@@ -35,7 +35,7 @@ export function groupSlotState(parts: LeaderParts, scope: Scope): SlotState {
     async importRows(rows, from) {
       for (const { id, text } of rows)
         storeMovedGroup(parts, id, readKafkaGroup(new JsonFields(JSON.parse(text), `group ${id}`)))
-      // Check for data loss only after storing, so that any later loss handling here includes these members.
+      // Check for data loss only after storing the groups, so that a loss detected later also evicts their members.
       const joined = rows.filter(({ id }) => table.get(id)?.members)
       const reason = joined.length > 0 ? await possibleLoss(parts, from) : undefined
       if (reason === undefined || scope.isClosed) return
@@ -43,7 +43,7 @@ export function groupSlotState(parts: LeaderParts, scope: Scope): SlotState {
       parts.log.warn({ groups: joined.length, reason }, 'the members of moved Kafka groups must join again')
     },
     drop(moves) {
-      // Keep a minimal entry, which local offsets and the has-members flag (`sessionMs`) still need.
+      // Keep a minimal entry for a moved group, because its local offsets and its has-members flag still need one.
       for (const [id, { generation, members, sessionMs, type }] of table.all)
         if ((generation > 0 || members) && moves(id))
           table.set(id, { ...NEW_KAFKA_GROUP, sessionMs, ...(type === 'share' && { type }) })
@@ -51,7 +51,7 @@ export function groupSlotState(parts: LeaderParts, scope: Scope): SlotState {
   }
 }
 
-/** Returns why a former coordinator's members may have read lost records, which the new one would not notice. */
+/** Asks the broker groups for data loss that the former coordinator has not handled. Returns the reason, if any. */
 async function possibleLoss(
   { state: { peers } }: LeaderParts,
   coordinator: string,

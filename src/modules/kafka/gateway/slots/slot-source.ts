@@ -17,7 +17,7 @@ const RETRY_MS = 1000
 const CATCH_UP_MS = 2000
 
 /** A page ends after the row that reaches this text length, or `PAGE_ROWS` rows. */
-const PAGE_LENGTH = 256 * 1024
+const PAGE_TEXT_LENGTH = 256 * 1024
 const PAGE_ROWS = 500
 
 /** The sending side of a slot move. It serves the slots' state, and cancels the move if the target stops. */
@@ -45,20 +45,20 @@ export class SlotSource {
         return {}
       }),
     )
-    this.#scope.onClose(peers.serve(READ_SLOT_STATE, (order) => this.#page(order)))
+    this.#scope.onClose(peers.serve(READ_SLOT_STATE, (order) => this.#readStatePage(order)))
     this.#scope.onClose(slots.watch(() => this.#watchMoves()))
     this.#watchMoves()
   }
 
-  async #page(order: SlotStateRequest): Promise<SlotStatePage> {
+  async #readStatePage(order: SlotStateRequest): Promise<SlotStatePage> {
     await this.#catchUp(order.revision)
     this.#checkSealed(order)
     const source =
-      order.cursor === '' ? await this.#store.exportRows(idsIn(order.slots)) : this.#resume(order)
+      order.cursor === '' ? await this.#store.exportRows(idsIn(order.slots)) : this.#rowsAtCursor(order)
     this.#checkSealed(order)
     if (this.#deadlines.has(order.serial)) this.#cancelAfter(order.serial, SILENCE_MS)
     const rows: Row[] = []
-    for (let length = 0; length < PAGE_LENGTH && rows.length < PAGE_ROWS; ) {
+    for (let length = 0; length < PAGE_TEXT_LENGTH && rows.length < PAGE_ROWS; ) {
       const { done, value } = source.next()
       if (done) return { rows, next: '' }
       rows.push(value)
@@ -69,7 +69,7 @@ export class SlotSource {
     return { rows, next: cursor }
   }
 
-  #resume({ cursor, to }: SlotStateRequest): Generator<Row, void> {
+  #rowsAtCursor({ cursor, to }: SlotStateRequest): Generator<Row, void> {
     const reading = this.#pagedReads.get(to)
     if (reading?.cursor !== cursor) throw new MqError('busy', 'the source has restarted since the last page')
     this.#pagedReads.delete(to)

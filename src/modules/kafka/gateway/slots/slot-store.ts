@@ -25,7 +25,7 @@ export class SlotStore {
     this.#catalogueCopy = new CatalogueDurability(parts.broker)
   }
 
-  /** Returns the state of slots that are no longer served. Their seal and state are durable before the first row. */
+  /** Returns the state of slots that move away. It first makes that state, and the freezing of the slots, durable. */
   async exportRows(moves: IdFilter): Promise<Generator<Row, void>> {
     for (const state of this.#slotStates.values()) await state.prepare?.(moves)
     await this.sync()
@@ -59,7 +59,7 @@ export class SlotStore {
     await whenDurable(broker)
   }
 
-  /** Waits until the current slot map is durable, and reports that to `Slots.confirm`. */
+  /** Waits until the current slot map is durable, so that this broker group may serve its new slots. */
   async confirmMap(): Promise<void> {
     const { slots } = this.#parts.state
     const { map } = slots

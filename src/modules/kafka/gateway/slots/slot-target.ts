@@ -16,17 +16,17 @@ import type { LeaderParts } from '../kafka-parts.ts'
 import { PROBE_SOURCE, READ_SLOT_STATE, type SlotStatePage } from './slot-state-call.ts'
 import { idsIn, type SlotStore } from './slot-store.ts'
 
-const CALL_MS = 8000
+const CALL_TIMEOUT_MS = 8000
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 2000
 /** Longest pause before a failed slot move is retried. Each attempt interrupts the slots' clients. */
 const RESEAL_MS_MAX = 60_000
-/** Failures before a warning is logged. Broker groups that start together miss each other a few times. */
+/** Failed slot moves before a warning is logged. A few are normal when broker groups start at the same time. */
 const QUIET_FAILURES = 6
 
 /**
- * The receiving side of slot moves: fetches this broker group's portion of the slots. Nothing else makes the group an
- * owner, and its steps never overlap. So it drops state only for slots that it cannot get meanwhile.
+ * The receiving side of slot moves: fetches this broker group's portion of the slots. Only this class acquires slots,
+ * one step at a time, so it cannot acquire a slot while it drops that slot's state.
  */
 export class SlotTarget {
   readonly #parts: LeaderParts
@@ -35,11 +35,11 @@ export class SlotTarget {
   readonly #ownGroupNumber: number
   /** The slots that may have state at this broker group. Undefined before the first cleanup. */
   #slotsWithState: Set<number> | undefined
-  #isDue = false
+  #isStepDue = false
   #isRunning = false
   #failures = 0
   #failedMoves = 0
-  #isPostponed = false
+  #areMovesPostponed = false
 
   constructor(parts: LeaderParts, scope: Scope, store: SlotStore) {
     this.#parts = parts
@@ -56,20 +56,20 @@ export class SlotTarget {
   }
 
   readonly #wake = (): void => {
-    this.#isDue = true
+    this.#isStepDue = true
     if (this.#isRunning) return
     this.#isRunning = true
     this.#scope.after(0, () => void this.#run())
   }
 
   async #run(): Promise<void> {
-    while (this.#isDue && !this.#scope.isClosed) {
-      this.#isDue = false
+    while (this.#isStepDue && !this.#scope.isClosed) {
+      this.#isStepDue = false
       try {
         await this.#step()
         this.#failures = 0
       } catch (error) {
-        this.#isDue = true
+        this.#isStepDue = true
         await this.#pauseAfter(error)
       }
     }
@@ -96,7 +96,7 @@ export class SlotTarget {
     await this.#dropForeignSlots(plan)
     const works = [
       ...plan.mergesFor(this.#ownGroupNumber).map((merge) => () => this.#merge(merge.from)),
-      ...(this.#isPostponed ? [] : plan.movesFor(this.#ownGroupNumber)).map(
+      ...(this.#areMovesPostponed ? [] : plan.movesFor(this.#ownGroupNumber)).map(
         ({ from }) =>
           () =>
             this.#move(from, plan.names.get(from)),
@@ -115,7 +115,7 @@ export class SlotTarget {
       if (slices.isDue()) await slices.pause()
     }
     const own = slots.size > 0 ? [{ from: this.#ownGroupNumber, slots: [...slots] }] : []
-    await this.#change(({ map }) =>
+    await this.#changeSlotMap(({ map }) =>
       map.declared.includes(this.#ownGroupNumber)
         ? undefined
         : { ...map, declared: [...map.declared, this.#ownGroupNumber], merges: [...map.merges, ...own] },
@@ -125,11 +125,11 @@ export class SlotTarget {
   /** Cancels an unfinished move to this broker group, and then drops the state of slots that it does not own. */
   async #dropForeignSlots(known: SlotPlan): Promise<void> {
     const isTarget = ({ moves }: SlotMap): boolean => moves.some(({ to }) => to === this.#ownGroupNumber)
-    // Read the plan at the catalogue keeper: a new leader's copy can be stale, or a move's last step in flight.
+    // Read the slot plan at the catalogue keeper, because the local copy can be stale or lack a move's last step.
     const [plan] =
       this.#slotsWithState && !isTarget(known.map)
         ? [known]
-        : await this.#change(({ map }) =>
+        : await this.#changeSlotMap(({ map }) =>
             isTarget(map)
               ? { ...map, moves: map.moves.filter(({ to }) => to !== this.#ownGroupNumber) }
               : undefined,
@@ -145,9 +145,9 @@ export class SlotTarget {
     const { revision } = broker.catalogue.position
     await Promise.all([
       this.#store.sync(),
-      source && state.peers.call(source, PROBE_SOURCE, { revision }, CALL_MS),
+      source && state.peers.call(source, PROBE_SOURCE, { revision }, CALL_TIMEOUT_MS),
     ])
-    const [before, recorded] = await this.#change((plan) => {
+    const [before, recorded] = await this.#changeSlotMap((plan) => {
       const { map } = plan
       const transfer = plan.movesFor(this.#ownGroupNumber).find((each) => each.from === from)
       if (!transfer || map.moves.some(({ to }) => to === this.#ownGroupNumber)) return undefined
@@ -160,8 +160,8 @@ export class SlotTarget {
       const held = before.heldBy(this.#ownGroupNumber)
       for (const slot of move.slots) this.#slotsWithState?.add(slot)
       await this.#store.drop(idsIn(move.slots.filter((slot) => !held.has(slot))))
-      await this.#fetch(before, move, move.serial)
-      await this.#change(({ map }) => {
+      await this.#fetchSlotState(before, move, move.serial)
+      await this.#changeSlotMap(({ map }) => {
         const moves = map.moves.filter(({ serial }) => serial !== move.serial)
         if (moves.length === map.moves.length) throw new MqError('refused', 'the move was cancelled')
         return withOwner({ ...map, moves }, move.slots, this.#ownGroupNumber)
@@ -179,21 +179,21 @@ export class SlotTarget {
     const { log } = this.#parts
     const pauseMs = Math.min(RETRY_MS_MIN * 4 ** ++this.#failedMoves, RESEAL_MS_MAX)
     log.warn({ from, pauseMs, error: messageOf(error) }, 'a move of coordinator slots has failed; retrying')
-    this.#isPostponed = true
+    this.#areMovesPostponed = true
     this.#scope.after(pauseMs, () => {
-      this.#isPostponed = false
+      this.#areMovesPostponed = false
       this.#wake()
     })
   }
 
-  /** Imports the state that another group had before it joined. Repeatable: it drops and replaces nothing. */
+  /** Imports the coordinator state that another broker group had before it joined the cluster. Safe to repeat. */
   async #merge(from: number): Promise<void> {
-    const [plan] = await this.#change(() => undefined)
+    const [plan] = await this.#changeSlotMap(() => undefined)
     const merge = plan.mergesFor(this.#ownGroupNumber).find((each) => each.from === from)
     if (!merge) return
-    await this.#fetch(plan, merge, 0)
+    await this.#fetchSlotState(plan, merge, 0)
     const fetched = new Set(merge.slots)
-    await this.#change(({ map }) => {
+    await this.#changeSlotMap(({ map }) => {
       const open = map.merges.find((each) => each.from === from)?.slots ?? []
       const slots = open.filter((slot) => !fetched.has(slot))
       const merges = [
@@ -208,7 +208,7 @@ export class SlotTarget {
     })
   }
 
-  async #fetch({ names }: SlotPlan, { from, slots }: SlotTransfer, serial: number): Promise<void> {
+  async #fetchSlotState({ names }: SlotPlan, { from, slots }: SlotTransfer, serial: number): Promise<void> {
     const { broker, state } = this.#parts
     const source = names.get(from) ?? ''
     const order = { to: this.#ownGroupNumber, serial, slots, revision: broker.catalogue.position.revision }
@@ -218,7 +218,7 @@ export class SlotTarget {
         source,
         READ_SLOT_STATE,
         { ...order, cursor },
-        CALL_MS,
+        CALL_TIMEOUT_MS,
       )
       // Skip ids that are already served, because the previous leader may have finished this merge.
       await this.#store.importRows(
@@ -234,7 +234,9 @@ export class SlotTarget {
    * Edits the slot map. @param edit returns undefined to change nothing
    * @returns the catalogue keeper's plan before the edit, and the result of the edit
    */
-  async #change(edit: (plan: SlotPlan) => SlotMap | undefined): Promise<[SlotPlan, SlotMap | undefined]> {
+  async #changeSlotMap(
+    edit: (plan: SlotPlan) => SlotMap | undefined,
+  ): Promise<[SlotPlan, SlotMap | undefined]> {
     const { catalogue } = this.#parts.broker
     return catalogue.change(
       (draft): [SlotPlan, SlotMap | undefined] => {

@@ -3,7 +3,13 @@ import { checkCompactable, enablesCompaction } from '../../../../broker/admin/co
 import { topicChange } from '../../../../broker/admin/definitions.ts'
 import { shownSettings, withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
 import { ConfigType, isKeptIfOmitted, itemsOf } from '../../../../protocol/model/kafka-settings.ts'
-import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
+import {
+  type AuditItem,
+  configText,
+  groupSubject,
+  type ItemResult,
+  topicSubject,
+} from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -127,7 +133,7 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
   ]
 }
 
-/** Applies config changes. @param nameOf omitted for AlterConfigs, which also repeats the untouched settings */
+/** Applies config changes. @param nameOf omitted for AlterConfigs, which replaces all settings */
 async function alter<Config extends Change>(
   parts: GatewayParts,
   { resources, validateOnly }: Request<Config>,
@@ -216,17 +222,17 @@ function changedList(list: string, operation: number, value: string): string {
 
 const AUDIT_SIGNS: Readonly<Record<number, string>> = { [Operation.APPEND]: '+=', [Operation.SUBTRACT]: '-=' }
 
-function subjectsOf(type: number, name: string): string[] {
+function auditSubjectsOf(type: number, name: string): string[] {
   if (type === ResourceType.GROUP) return [groupSubject(name)]
   return type === ResourceType.TOPIC ? [topicSubject(name)] : []
 }
 
 function auditItemsOf(
   { resources, validateOnly }: Request<Change>,
-  response: { readonly resources?: readonly Result[] | undefined },
+  response: { readonly resources?: readonly ItemResult[] | undefined },
 ): AuditItem[] {
   return (validateOnly ? [] : resources).map(({ configs, name, type }, index) => ({
-    subjects: subjectsOf(type, name),
+    subjects: auditSubjectsOf(type, name),
     errorCode: response.resources?.[index]?.errorCode,
     details: configs.map(({ name, operation = Operation.SET, value }) =>
       configText({ name, value: operation === Operation.DELETE ? null : value }, AUDIT_SIGNS[operation]),

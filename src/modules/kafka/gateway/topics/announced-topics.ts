@@ -59,7 +59,7 @@ export function announceTopics(parts: LeaderParts, scope: Scope): void {
   void round()
 }
 
-/** Writes a topic's `ANNOUNCED_TOPICS` entry, and drops the shares of removed broker groups from it. */
+/** Writes a stream or dead-letter topic's catalogue entry, without the broker groups that were removed. */
 function writeAnnouncement({ broker }: LeaderParts, draft: CatalogueDraft, name: string): void {
   const { group } = broker.catalogue
   const [topic, before] = [broker.topics.get(name), draft.get(ANNOUNCED_TOPICS, name)]

@@ -94,7 +94,7 @@ function requireClusterId(parts: GatewayParts): string {
   )
 }
 
-/** Returns a broker with the right address for this client: direct if both have that, otherwise advertised. */
+/** Returns a broker's address for this client: the internal one on `kafkaDirectPort`, otherwise the advertised one. */
 export function nodeFor({ connection }: KafkaCaller, node: KafkaNode): KafkaNode {
   return connection.isDirect ? { ...node, ...node.direct } : node
 }
@@ -104,7 +104,7 @@ export function leaderIdOf({ leaderId, nodes }: KafkaCluster | GroupView): numbe
   return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
 }
 
-/** The controller id: any leader handles admin calls, but all brokers name the first broker group's that has one. */
+/** The node id reported as Kafka's controller: the leader of the first broker group that has a leader. */
 export function controllerIdOf({ cluster, state }: GatewayParts): number {
   return state.peers.groups.map((group) => leaderIdOf(cluster.viewOf(group))).find((id) => id >= 0) ?? -1
 }

@@ -182,7 +182,7 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
           checkGrowth(name, topic.count, count)
           const layout = {
             count,
-            // New partitions must get at least as many copies as the existing ones have.
+            // Allow only broker groups with at least as many replicas as the topic's existing partitions have.
             groups: [...topic.groups, ...groupsWithCopies(parts, copiesOf(parts, topic.groups))],
             assigned: assignedGroups(parts, assignments ?? [], count - topic.count),
             hasWholeBatches: parts.state.topicForms.wasCreatedWhole(topic.name),
@@ -217,7 +217,7 @@ function distinctTopics(all: readonly RequestedTopic[]): { topics: RequestedTopi
   return { topics: [...byName.values()], repeated }
 }
 
-/** Validates and creates one topic. @param put undefined if the request only validates */
+/** Validates and creates one topic. @param put writes the topic; undefined if the request only validates */
 async function create(
   parts: GatewayParts,
   wanted: RequestedTopic,
@@ -227,7 +227,7 @@ async function create(
   const { broker, settings, state } = parts
   const { name } = wanted
   requireTopicPermission(caller, name, ['Create'])
-  // An incomplete catalogue counts as "not found" here, because the change itself waits for the whole one.
+  // Treat an incomplete catalogue as "not found": the creation itself waits for the complete catalogue.
   const found = findTopic(parts, name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (isTopic(found)) throw alreadyExists(name)
   if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -298,7 +298,7 @@ function checkPartitionCount(count: number): void {
     )
 }
 
-/** The broker groups that may get a new topic. It gets fewer copies than `factor` only if no group has so many. */
+/** The broker groups that may get a new topic: those with `factor` replicas, or fewer only if none has so many. */
 function groupsFor(parts: GatewayParts, factor: number): readonly string[] {
   const groups = groupsWithPort(parts)
   const copies = groups.map((group) => copiesOf(parts, [group]))
@@ -307,7 +307,7 @@ function groupsFor(parts: GatewayParts, factor: number): readonly string[] {
   // Count each broker group that is down as one host, because it may have a host of its own.
   const downCount = groups.filter((group) => cluster.viewOf(group).nodes.length === 0).length
   const hostCount = new Set(cluster.nodes.map(({ host }) => host)).size + downCount
-  // Programs derive the factor from the broker count, so accept fewer copies if there is one per host, or three.
+  // Programs set the replication factor to the broker count, so accept fewer replicas: one per host, or three.
   const isEnough = copiesMax >= Math.min(hostCount, USUAL_COPIES)
   const factorMax = isEnough ? copies.reduce((sum, count) => sum + count, 0) : copiesMax
   if (factor === -1 || (factor >= 1 && factor <= factorMax))

@@ -37,7 +37,7 @@ export function requireTopicPermission(caller: KafkaCaller, name: string, anyOf:
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${name}`)
 }
 
-/** @throws Refusal as `findTopic` */
+/** Returns a topic by its Kafka name. @throws Refusal if clients cannot use it */
 export function requireTopic(parts: GatewayParts, name: string): KafkaTopic {
   const found = findTopic(parts, name)
   if (isTopic(found)) return found

@@ -6,7 +6,7 @@ import { groupsWithPort } from '../cluster/cluster-join.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 
-/** The smallest replica count among these broker groups. For a group that is down, the catalogue has it. */
+/** The smallest replica count among these broker groups. A group that is down has its count in the catalogue. */
 export function copiesOf({ broker, cluster }: GatewayParts, groups: readonly string[]): number {
   const countOf = (group: string): number =>
     replicaIdsOf(cluster.viewOf(group)).length || broker.catalogue.get(GROUPS, group)?.members.length || 1
@@ -18,8 +18,8 @@ export function groupsWithCopies(parts: GatewayParts, copiesMin: number): string
 }
 
 /**
- * Maps each manual assignment to the broker group of its first broker. Undefined unless each new partition names a
- * group with enough brokers: scripts often have the ids of a former cluster.
+ * Maps each manual replica assignment to the broker group of its first broker. Undefined unless each such group exists
+ * and has enough brokers, because scripts often use the broker ids of a former cluster.
  */
 export function assignedGroups(
   { cluster, state }: GatewayParts,

@@ -65,7 +65,7 @@ const OPERATIONS: OperationTable = [
 
 const MAY_CREATE_SINCE = 4
 
-/** How long Metadata waits for a catalogue change. It blocks later responses of its connection, and clients retry. */
+/** How long Metadata waits for topic creation. It is short, because it blocks the connection, and clients retry. */
 const CREATION_MS_MAX = 500
 
 const topicEntry = struct({
@@ -91,7 +91,7 @@ export const Metadata = defineApi({
   key: 3,
   name: 'Metadata',
   versionMin: 0,
-  // librdkafka parses a response into four times its size, which is too little for short names before version 10.
+  // librdkafka parses a response into a buffer of 4x its size, which short topic names overflow before version 10.
   versionMax: 12,
   versionMaxWithoutIds: 9,
   flexibleSince: 9,
@@ -121,7 +121,7 @@ const LOST_PARTITION: Partition = { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, l
 export function metadataHandler(parts: GatewayParts): AnyHandler {
   const { broker } = parts
   const lists = new TopicMetadataBuilder(parts)
-  // Wait for the Raft commit of new topics: one lost with its leader gets a new id, which franz-go never accepts.
+  // Wait for the Raft commit of new topics: a lost topic is recreated with a new id, which franz-go never accepts.
   let topicsCommitted: Promise<void> | undefined
   broker.topics.follow((changed) => {
     if (parts.cluster.isLeader && changed.length > 0) topicsCommitted = broker.replication?.committed?.()
@@ -158,8 +158,8 @@ function responseOf(parts: GatewayParts, topics: Response['topics'], caller: Kaf
 }
 
 /**
- * Whether Java's admin client asks for the broker list. It then calls each broker, and fails if one is down.
- * librdkafka, which must keep such a broker for a while, clears `mayCreate` when it asks for no topic.
+ * Whether this is Java's admin client asking for the broker list. That client fails if a listed broker is down, while
+ * librdkafka needs such a broker listed. librdkafka is recognized by clearing `mayCreate`.
  */
 function isAdminBrokerListing({ mayCreate, topics }: Request, { version }: KafkaCaller): boolean {
   return version >= MAY_CREATE_SINCE && mayCreate && topics?.length === 0
@@ -184,7 +184,7 @@ function leadershipOf(view: GroupView): Partition {
   return {
     errorCode: leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
     leaderId,
-    // Omit the epoch without a leader: it can return with the same epoch, but librdkafka 2.6 needs a higher one.
+    // Send no epoch while there is no leader: librdkafka 2.6 ignores a leader that returns with the same epoch.
     leaderEpoch: leaderId < 0 ? -1 : view.leaderEpoch,
     replicas: replicaIdsOf(view),
     inSyncReplicas: runningNodesOf(view)
@@ -241,7 +241,7 @@ class TopicMetadataBuilder {
     return entries
   }
 
-  /** Finds the topics' leaders, and gives partition numbers to queues that an adoption or a drain has added. */
+  /** Finds the topics' leaders, and gives partition numbers to queues that were added without one, as by a drain. */
   async #prepare(stored: readonly string[], slices: WorkSlices): Promise<void> {
     const { broker, cluster } = this.#parts
     await cluster.lookUp?.(stored)
@@ -328,7 +328,7 @@ class TopicMetadataBuilder {
         configs,
         count: settings.kafkaNumPartitions,
         groups: groupsWithPort(this.#parts),
-        hasWholeBatches: state.topicForms.defaultOf(undefined, settings),
+        hasWholeBatches: state.topicForms.isWholeByDefault(undefined, settings),
       })
       if (configs.size > 0) broker.policies.set(stored, configs)
       state.topicCreated(stored, settings)
@@ -343,7 +343,7 @@ class TopicMetadataBuilder {
 
   #describeTopic(name: string, topic: KafkaTopic): TopicMetadata {
     const { broker, cluster } = this.#parts
-    // Make clients retry, so that the first producers do not hash their keys over only some of the partitions.
+    // Make clients retry until all queues have partition numbers, or producers would hash keys over too few.
     if (!topic.isNumbered && !pinOf(broker.catalogue, topic.name, topic.entry))
       return { name, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
     const leaderships = new Map(topic.groups.map((group) => [group, leadershipOf(cluster.viewOf(group))]))

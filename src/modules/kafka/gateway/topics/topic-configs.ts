@@ -18,7 +18,7 @@ import { sizeCeilingOf } from '../size-ceiling.ts'
 /** Kafka's codes for where a setting's value comes from. */
 export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5, GROUP: 8 } as const
 
-/** Kafka's ranges of compression levels. `checkedConfig` accepts more, as older releases may have stored others. */
+/** Kafka's valid ranges of compression levels. Stored values may lie outside, as older releases allowed more. */
 const LEVEL_RANGES = [
   ['compression.gzip.level', 1, 9],
   ['compression.lz4.level', 1, 17],
@@ -69,7 +69,7 @@ export function configOf(
     value?.toLowerCase() !== 'true'
   )
     return { name, value: 'true', type, source: ConfigSource.DEFAULT }
-  // Show it as a default: new topics get it unasked, and tools such as Terraform would try to remove it.
+  // Show this setting as a default: new topics get it automatically, and Terraform would try to remove it.
   if (name === BY_RECORD_TIME && isByRecordTime(own))
     return { name, value: 'true', type, source: ConfigSource.DEFAULT }
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
@@ -86,8 +86,8 @@ export function configOf(
 }
 
 /**
- * Refuses a new value that this broker cannot honour, or that Kafka refuses. A stored one may stay, so that other
- * settings can change.
+ * Refuses a changed setting that this broker cannot honour, or that Kafka refuses. Unchanged values pass, so that other
+ * settings can still change.
  * @throws Refusal
  */
 export function checkConfigsSupported(
@@ -140,7 +140,7 @@ export function allConfigsOf(
   const added = new Map([
     ['ternmq.key.index', settings.kafkaKeyIndex],
     [BY_RECORD_TIME, false],
-    ['ternmq.whole.batches', state.topicForms.defaultOf(topic, settings)],
+    ['ternmq.whole.batches', state.topicForms.isWholeByDefault(topic, settings)],
   ])
   return Array.from(KAFKA_SETTINGS.keys(), (name) => {
     const entry = configOf(parts, own, name)
@@ -151,7 +151,7 @@ export function allConfigsOf(
 }
 
 /**
- * Checks a whole list of settings.
+ * Validates a list of topic settings.
  * @throws Refusal
  */
 export function checkedConfigs(

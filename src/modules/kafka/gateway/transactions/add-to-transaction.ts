@@ -103,7 +103,7 @@ export function addOffsetsToTxn(
     audit: 'none',
     handle: (request, call) =>
       coordinator.withId(request.transactionalId, call, async (known) => {
-        // Accept the call, or librdkafka would keep its retired id forever. Its offsets and abort are refused instead.
+        // Let librdkafka's invalidated producer pass: it asks for a new id only if its offsets and abort are refused.
         if (known && isLibrdkafka(call.connection) && coordinator.isRetired(known, request)) {
           stuck.expectNewId(known, call.connection)
           return {}

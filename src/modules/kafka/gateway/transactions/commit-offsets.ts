@@ -24,7 +24,7 @@ import { defineOwnerRequest, EMPTY_BODY } from '../groups/owner-requests.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { queuesOf } from './add-to-transaction.ts'
-import { CALL_MS, type Owned, termOf } from './branches/branch-calls.ts'
+import { CALL_TIMEOUT_MS, type Owned, termOf } from './branches/branch-calls.ts'
 import { fencedByVersion, requireId, type TransactionCoordinator } from './coordinator.ts'
 import { addOffsets, FORWARD_OFFSETS } from './forwarded-offsets.ts'
 
@@ -64,7 +64,7 @@ export const TxnOffsetCommit = defineApi({
   }),
 })
 
-/** Sent to the broker groups that get offsets. One refuses it if members may have read messages that it lost. */
+/** Asks a broker group to confirm transactional offsets. It refuses if members may have read records that it lost. */
 const CONFIRM_TRANSACTION_OFFSETS = defineOwnerRequest({
   name: 'transaction',
   ask: EMPTY_BODY,
@@ -130,11 +130,11 @@ export function txnOffsetCommit(
       )
     else {
       checkMember()
-      await peers.call(holder, FORWARD_OFFSETS, passed, 2 * CALL_MS)
+      await peers.call(holder, FORWARD_OFFSETS, passed, 2 * CALL_TIMEOUT_MS)
     }
-    // Confirm only now, because only from now on does a data loss at an offset's owner abort the branch.
+    // Check for data loss only after adding the offsets: from then on, a loss at their broker group aborts the branch.
     if (owners.size > 0) await groups.owners.askEach(CONFIRM_TRANSACTION_OFFSETS, group, owners)
-    // Check again: a new generation may have read the old offsets before these became pending, so it must abort.
+    // Check the membership again: a new generation may have read the old offsets before the new ones became pending.
     if (holder !== peers.own || owners.size > 0) checkMember()
     return response
   }
@@ -144,7 +144,8 @@ export function txnOffsetCommit(
     permissions: 'perItem',
     audit: 'none',
     handle: commit,
-    refuse: (request, { errorCode }, caller) => responseOf(request, () => () => codeFor(errorCode, caller)),
+    refuse: (request, { errorCode }, caller) =>
+      responseOf(request, () => () => errorCodeForClient(errorCode, caller)),
   })
 }
 
@@ -170,8 +171,8 @@ function offsetsOf(
   return { offsets, response }
 }
 
-function codeFor(errorCode: number, caller: KafkaCaller): number {
-  // Here UNKNOWN_PRODUCER_ID is fatal for Java's client. After this code it aborts, and gets the real one later.
+function errorCodeForClient(errorCode: number, caller: KafkaCaller): number {
+  // UNKNOWN_PRODUCER_ID is fatal for Java's client here. ILLEGAL_GENERATION makes it abort, and get that error later.
   if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID && !isLibrdkafka(caller.connection))
     return ErrorCode.ILLEGAL_GENERATION
   // No version of TxnOffsetCommit has the code PRODUCER_FENCED.

@@ -138,7 +138,7 @@ export class TransactionCoordinator {
     }
   }
 
-  /** Like `withId`, but without a client connection or permission check. */
+  /** Runs `work` after all earlier requests for a transactional id, without a permission check. */
   async runExclusively<Result>(
     id: string,
     { isWanted, kind }: { readonly isWanted: () => boolean; readonly kind: CallKind },
@@ -180,7 +180,7 @@ export class TransactionCoordinator {
         ? withOffsets(state.offsets, own?.offsets ?? [], transactions.position)
         : state.offsets,
     }
-    // Store this even after a failure: the producer may abort, which must not be applied to its last commit.
+    // Store the transaction as open even after a failure, or the producer's abort would hit its previous commit.
     await transactions.change({ ...next, minCopies: minCopiesOf(this.#parts, next) })
     if (!isLocal) logTransactionStep(this.#parts, state.id, 'recorded')
     if (failure) throw failure
@@ -195,7 +195,7 @@ export class TransactionCoordinator {
     throw cause === 'lost' ? retiredProducerRefusal(client) : fencedProducerRefusal()
   }
 
-  /** Like `withId`, but first checks that the request comes from the id's current producer. */
+  /** Runs `work` after earlier requests for the id, if the request comes from the id's current producer. */
   withProducer<Result>(
     request: ProducerRequest,
     caller: KafkaCaller,
@@ -206,7 +206,7 @@ export class TransactionCoordinator {
     )
   }
 
-  /** Fences the producer if it would wait for slaves that the settings no longer require. @throws Refusal */
+  /** Fences a producer that waits only for missing slaves which the settings no longer require. @throws Refusal */
   checkPromisedSlaves(state: TransactionState): void {
     if (!awaitsOnlyPromisedSlaves(this.#parts, state)) return
     this.#parts.state.producerTransactions.revoke(state)
@@ -229,13 +229,13 @@ export class TransactionCoordinator {
     return state
   }
 
-  /** Whether the sender was the id's producer before a possible data loss, which may include its last epochs. */
+  /** Whether a possible data loss has invalidated the sender's producer id and epoch, so that it needs a new id. */
   isRetired(state: TransactionState, request: ProducerRequest): boolean {
     const { producerIds } = this.#parts.state
     if (!producerIds.predatesRetirement(state)) return false
     const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
     if (!producerIds.isRetired(state)) return newer > 0
-    // An exempted producer whose transaction timed out has lost nothing, although the next epoch is retired.
+    // A producer that survived the failover and then timed out has lost nothing, although its next epoch is invalid.
     const { heir } = state
     return (
       newer >= 0 ||

@@ -48,9 +48,9 @@ export function endTxn(parts: GatewayParts, coordinator: TransactionCoordinator)
   ): Promise<object> => {
     const { isCommit } = request
     if (known && coordinator.isRetired(known, request)) {
-      // Refuse an abort only to librdkafka, which then asks for a new id. For Java's client that would be fatal.
+      // Refuse an abort only for librdkafka, which then asks for a new producer id. Java's client would fail for good.
       if (!isCommit && !isLibrdkafka(call.connection)) return {}
-      // The stored commit may be this one or, after data loss, an earlier one. So fence: the client must not retry.
+      // Fence the producer, so it does not retry: after data loss, the stored commit may be of an earlier transaction.
       if (isCommit && known.status === 'committed') throw fencedProducerRefusal()
     }
     const state = coordinator.requireCurrentProducer(known, request, call)
@@ -75,7 +75,7 @@ export function endTxn(parts: GatewayParts, coordinator: TransactionCoordinator)
 }
 
 /**
- * Allows an open transaction, or a repeat of its decision, whose first record may be unconfirmed.
+ * Checks that EndTxn ends an open transaction, or repeats the decision that ended it.
  * @throws Refusal
  */
 function checkEnd(state: TransactionState, isCommit: boolean): void {

@@ -14,7 +14,7 @@ import { Refusal } from '../refusal.ts'
 import { additionsOf, type Owned } from './branches/branch-calls.ts'
 import type { ProducerRequest, TransactionCoordinator } from './coordinator.ts'
 
-/** For how many consumer groups a transactional id remembers the order of its last offset request. */
+/** Maximum consumer groups per transactional id for which the sequence of the last offset request is remembered. */
 const ORDERS_MAX = 8
 
 /** A TxnOffsetCommit that its consumer group's coordinator has checked, and forwards to the transaction's. */
@@ -22,7 +22,7 @@ interface ForwardedOffsets extends ProducerRequest {
   readonly clientId: string
   readonly group: string
   readonly offsets: readonly Owned<PendingOffset>[]
-  /** The request's position among the forwarded ones. Undefined outside a multi-group Kafka cluster. */
+  /** The sequence that orders forwarded offset requests. Undefined in a Kafka cluster of one broker group. */
   readonly order: OffsetOrder | undefined
 }
 
@@ -53,7 +53,7 @@ export function serveForwardedOffsets(
     )
     return {}
   }
-  // Keep the default Raft commit wait, so that a deposed leader cannot fence a producer by its stale state.
+  // Respond only after the Raft commit, so that a deposed leader cannot fence a producer based on stale state.
   return state.peers.serve(FORWARD_OFFSETS, handle)
 }
 

@@ -66,10 +66,10 @@ export class TransactionalIdLimit {
   }
 
   get #isFull(): boolean {
-    return this.#excess >= this.#postponedCount
+    return this.#idCountOverLimit >= this.#postponedCount
   }
 
-  get #excess(): number {
+  get #idCountOverLimit(): number {
     return this.#parts.state.producerTransactions.all.size + this.#addingCount - this.#countMax
   }
 
@@ -82,7 +82,7 @@ export class TransactionalIdLimit {
   *#evictOldest(): Steps<boolean> {
     const { log } = this.#parts
     const { producerTransactions: transactions } = this.#parts.state
-    const wantedCount = this.#excess + Math.ceil(this.#countMax * FREED_FRACTION)
+    const wantedCount = this.#idCountOverLimit + Math.ceil(this.#countMax * FREED_FRACTION)
     const spared = new Set(this.#latestIdByConnection.values())
     let oldest: TransactionState[] = []
     const trim = (): void => {

@@ -85,7 +85,7 @@ async function nextEpoch(
   checkInit(init, parts.settings.kafkaTransactionTimeoutMsMax)
   const { peers, producerIds, producerTransactions } = parts.state
   const { producerEpoch, producerId, transactionalId: id, transactionTimeoutMs: timeoutMs } = init
-  // Treat id 0 as none, as @platformatic/kafka means it, so that two of its producers never share an epoch.
+  // Treat producer id 0 as none: @platformatic/kafka sends 0 for that, and its producers must not share an epoch.
   const heir = producerId <= 0 ? undefined : { producerId, epoch: producerEpoch }
   if (known) {
     const isHeir = isSameProducer(known.heir, init)
@@ -93,9 +93,9 @@ async function nextEpoch(
       throw fencedProducerRefusal()
     const isOld = producerIds.predatesRetirement(known)
     const { participants } = coordinator
-    // Complete the last fence first, so that retries use up no epochs while a broker group is down.
+    // Finish fencing the previous producer first, so that retries use up no epochs while a broker group is down.
     const last = await participants.completeFence(known)
-    // Store the state again for a retry, because the first record may not be confirmed.
+    // For a retried request, store the same state again, because its first write may not be confirmed.
     if (isHeir && !isOld && known.epoch < EPOCH_MAX) return producerTransactions.change(last)
     const state = await participants.completeFence(
       await producerTransactions.fence({ ...last, timeoutMs }, heir),

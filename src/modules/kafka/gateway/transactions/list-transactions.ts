@@ -118,7 +118,7 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
       }: TransactionState): boolean =>
         !branch &&
         parts.state.slots.ownerOf(id) === parts.state.peers.own &&
-        (states.size === 0 || states.has(nameOf({ isCommitting, status }))) &&
+        (states.size === 0 || states.has(stateNameOf({ isCommitting, status }))) &&
         (producerIds.size === 0 || producerIds.has(producerId)) &&
         (request.durationMsMin < 0 || (status === 'open' && beganMs < beganMsMax)) &&
         mayUseTransactionalId(parts, call, { id, anyOf: ['Get', 'Pub'], isQuiet: true })
@@ -128,7 +128,7 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
         states: listed.map(({ id, isCommitting, producerId, status }) => ({
           transactionalId: id,
           producerId,
-          state: nameOf({ isCommitting, status }),
+          state: stateNameOf({ isCommitting, status }),
         })),
       }
     },
@@ -136,7 +136,7 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
   })
 }
 
-function nameOf({ isCommitting, status }: Pick<TransactionState, 'isCommitting' | 'status'>): string {
+function stateNameOf({ isCommitting, status }: Pick<TransactionState, 'isCommitting' | 'status'>): string {
   return isCommitting ? 'PrepareCommit' : STATE_NAMES[status]
 }
 
@@ -158,7 +158,7 @@ function describe(parts: GatewayParts, caller: KafkaCaller, id: string): Descrip
       partitions.push(partition)
     }
   return {
-    state: nameOf(state),
+    state: stateNameOf(state),
     timeoutMs: state.timeoutMs,
     startMs: state.status === 'open' ? state.beganMs + host.clock.nowMs() - producerTransactions.nowMs : -1,
     producerId: state.producerId,

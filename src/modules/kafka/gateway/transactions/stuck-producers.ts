@@ -15,10 +15,10 @@ export const OFFSETS_MS_MAX = 2000
 export class StuckProducers {
   readonly #parts: GatewayParts
   readonly #watches = new Map<KafkaConnection, { readonly transactionalId: string; readonly timer: Timer }>()
-  /** One watched connection per id. The client needs its other one for coordinator lookups, once per second. */
+  /** The one connection per transactional id that may be closed. The client needs its other one for lookups. */
   readonly #watched = new Map<string, KafkaConnection>()
   readonly #startedMs: number
-  /** States for which a connection was closed already, so that an idle producer does not lose each new one. */
+  /** Transaction states for which a connection was closed, so that an idle producer is disconnected only once. */
   readonly #disconnectedStates = new WeakSet<TransactionState>()
 
   constructor(parts: GatewayParts) {
@@ -26,12 +26,12 @@ export class StuckProducers {
     this.#startedMs = parts.state.producerTransactions.nowMs
   }
 
-  /** Called for a producer's FindCoordinator. It sends these regularly, even after its offsets have arrived. */
+  /** Called when a transactional producer sends FindCoordinator, which it does regularly, whether stuck or not. */
   onFindCoordinator(transactionalId: string, connection: KafkaConnection): void {
     const state = this.#stateOf(transactionalId)
     if (!state || this.#watched.has(transactionalId)) return
     if (this.#parts.state.producerIds.isRetired(state)) {
-      // The data loss may have included the producer's AddOffsetsToTxn, so watch it anyway.
+      // Watch this producer although no AddOffsetsToTxn is stored, because a data loss may have removed that record.
       if (!this.#disconnectedStates.has(state)) this.expectNewId(state, connection)
       return
     }

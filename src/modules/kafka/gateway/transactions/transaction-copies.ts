@@ -29,7 +29,7 @@ export function minCopiesOf(
   )
 }
 
-/** Whether a producer waits only because its promised slaves are missing, while the settings are met without them. */
+/** Whether a producer is blocked only by missing slaves that its epoch requires, but the settings no longer do. */
 export function awaitsOnlyPromisedSlaves(parts: GatewayParts, state: TransactionState): boolean {
   const { confirmations } = parts.broker
   const { promises } = parts.state.producerTransactions

@@ -17,7 +17,7 @@ export const brokerOptions = {
 async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promise<readonly BrokerAddress[]> {
   const masters = await context.cluster.masters(choice)
   if (masters.length === 1) return masters
-  const served = await Promise.all(masters.map(({ address }) => context.dialects.servedAt(address)))
+  const served = await Promise.all(masters.map(({ address }) => context.dialects.enabledDialectsAt(address)))
   const serving = masters.filter((_, index) => served[index]?.some(({ name }) => name === 'mqtt'))
   if (serving.length > 0) return serving
   throw new MqError('invalidParameter', 'No running master has mqttListenPort. Choose one with --broker.')

@@ -34,7 +34,7 @@ export const deviceImport: Verb = verb('device', 'import', {
   },
   worksOffline: ({ dryRun }) => dryRun,
   async run(context, { aclFile, dryRun, passwordFile, prune, ...choice }) {
-    // Import the rules first, so that no new user is without them.
+    // Import the ACL rules before the users, so that no new user can connect without its rules.
     const files = [
       ...readCheckedFile(context, 'rules', aclFile),
       ...readCheckedFile(context, 'passwords', passwordFile),

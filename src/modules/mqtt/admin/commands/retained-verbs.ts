@@ -16,11 +16,11 @@ import {
   versionRequirement,
 } from './session-calls.ts'
 
-const empty = 'No retained messages were found.'
+const noResultsText = 'No retained messages were found.'
 
 const treeVerb = verb('retained', 'tree', {
   about: 'show one level of the tree of retained messages',
-  empty,
+  empty: noResultsText,
   needs: versionRequirement,
   positional: ['branch'],
   options: {
@@ -39,7 +39,7 @@ const treeVerb = verb('retained', 'tree', {
 
 const listVerb = verb('retained', 'list', {
   about: 'show the retained messages that match a filter',
-  empty,
+  empty: noResultsText,
   needs: versionRequirement,
   positional: ['topicFilter'],
   options: {
@@ -66,11 +66,11 @@ const deleteVerb = deletion('retained', 'delete', {
   positional: ['topicFilter'],
   options: { topicFilter, ...brokerOptions },
   destroys: (input) => input.topicFilter,
-  effect,
+  effect: deletionWarning,
   async question(context, input) {
     const code = sessionCalls.TERN_LIST_RETAINED
     const found = await unlessRefused(askSessions<VhostPage<never>>(context, code, { ...input, max: 0 }))
-    return effect(input) + (found ? ` Messages: ${found.total}.` : '')
+    return deletionWarning(input) + (found ? ` Messages: ${found.total}.` : '')
   },
   api: { changes: true, record: 'DeletedItem' },
   mcp: { about: 'Deletes the retained MQTT messages that match a filter. This cannot be undone.' },
@@ -90,6 +90,6 @@ const deleteVerb = deletion('retained', 'delete', {
 
 export const retainedVerbs: readonly Verb[] = [treeVerb, listVerb, deleteVerb]
 
-function effect(input: { readonly topicFilter: string }): string {
+function deletionWarning(input: { readonly topicFilter: string }): string {
   return `This deletes the retained messages that match ${input.topicFilter}.`
 }

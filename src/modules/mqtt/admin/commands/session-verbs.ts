@@ -16,11 +16,11 @@ import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/typ
 import { sessionCalls } from '../calls.ts'
 import { askSessions, brokerOptions, versionRequirement } from './session-calls.ts'
 
-const session = required('client-id', 'client id of the session')
+const clientIdOption = required('client-id', 'client id of the session')
 const sessionVerbDefaults = {
   needs: versionRequirement,
   positional: ['session'],
-  options: { session, ...brokerOptions },
+  options: { session: clientIdOption, ...brokerOptions },
 } as const
 
 const listVerb = verb('session', 'list', {
@@ -60,7 +60,7 @@ const subscriptions = verb('session', 'subscriptions', {
   about: 'list the subscriptions of a session',
   empty: 'No subscriptions were found.',
   ...sessionVerbDefaults,
-  options: { session, ...listOptions, ...brokerOptions },
+  options: { session: clientIdOption, ...listOptions, ...brokerOptions },
   api: { changes: false, rows: 'MqttSubscription', record: 'ListSize' },
   mcp: { about: 'The filters of one MQTT session.', paging: 'own' },
   run: async (context, input) =>
@@ -99,10 +99,13 @@ const deleteVerb = deletion('session', 'delete', {
   about: 'delete a session with its subscriptions and backlog',
   ...sessionVerbDefaults,
   destroys: (input) => input.session,
-  effect,
+  effect: deletionWarning,
   async question(context, input) {
     const found = await unlessRefused(askSessions<SessionRow>(context, sessionCalls.TERN_GET_SESSION, input))
-    return effect(input) + (found ? ` Subscriptions: ${found.subscriptions}. Backlog: ${found.backlog}.` : '')
+    return (
+      deletionWarning(input) +
+      (found ? ` Subscriptions: ${found.subscriptions}. Backlog: ${found.backlog}.` : '')
+    )
   },
   api: { changes: true, record: 'DeletedItem' },
   mcp: { about: 'Deletes an MQTT session with its backlog. This cannot be undone.' },
@@ -130,7 +133,7 @@ export const sessionVerbs: readonly Verb[] = [
   deleteVerb,
 ]
 
-function effect(input: { readonly session: string }): string {
+function deletionWarning(input: { readonly session: string }): string {
   return `This disconnects client ${input.session}, and deletes its subscriptions and backlog.`
 }
 

@@ -43,8 +43,8 @@ class TailReader {
   /** The broker's name. The first response fixes it, so that an outage does not switch to another broker. */
   #broker: string | undefined
   #address: string | undefined
-  #tail: string | undefined
-  #failedMs: number | undefined
+  #tailId: string | undefined
+  #outageStartMs: number | undefined
 
   constructor(context: VerbContext, input: TailInput) {
     this.#context = context
@@ -64,8 +64,8 @@ class TailReader {
       // `notFound` is temporary too, because NameServers do not list a broker while it restarts.
       const mayPass = isOutage(error) || (error instanceof ClientError && error.code === 'notFound')
       const nowMs = this.#context.clock.monoMs()
-      this.#failedMs ??= nowMs
-      if (!mayPass || nowMs - this.#failedMs > WAIT_SECONDS_MAX * 1000) throw error
+      this.#outageStartMs ??= nowMs
+      if (!mayPass || nowMs - this.#outageStartMs > WAIT_SECONDS_MAX * 1000) throw error
       this.#address = undefined
       return []
     }
@@ -79,18 +79,18 @@ class TailReader {
   async #poll(): Promise<TailPart['items']> {
     const { items, leftOut, tail, brokerName } = await this.#sendRequest(false)
     const context = this.#context
-    if (tail !== (this.#tail ?? tail)) context.warn('the tail was interrupted, so messages may be missing')
+    if (tail !== (this.#tailId ?? tail)) context.warn('the tail was interrupted, so messages may be missing')
     if (leftOut > 0) context.warn(`left out ${countText(leftOut, 'message')}: use a narrower filter`)
-    this.#tail = tail
+    this.#tailId = tail
     this.#broker ??= brokerName
-    this.#failedMs = undefined
+    this.#outageStartMs = undefined
     return items
   }
 
   async #sendRequest(stop: boolean): Promise<TailPart> {
     const { bodyBytes, cluster, topicFilter } = this.#input
     this.#address ??= await sessionsAddress(this.#context, { cluster, broker: this.#broker })
-    const fields = { broker: this.#address, tail: this.#tail, topicFilter, bodyBytes, stop }
+    const fields = { broker: this.#address, tail: this.#tailId, topicFilter, bodyBytes, stop }
     return askSessions(this.#context, sessionCalls.TERN_TAIL_FILTER, fields)
   }
 }

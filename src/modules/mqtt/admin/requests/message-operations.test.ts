@@ -23,7 +23,7 @@ describe('the publish of a tool', () => {
       broker: test.test.broker,
       caller,
       sender: { clientId: '', user: '', address: '', permit: PERMIT_ALL },
-      requirePort: (): void => undefined,
+      requireMqttPort: (): void => undefined,
     } as SessionAdminRequest
     const publish = async (): Promise<object> =>
       messageOperations.TERN_PUBLISH_TO_SESSIONS(request as Request, adminRequest)

@@ -78,7 +78,7 @@ export const messageOperations: SessionOperations<RequestName> = {
 
   async TERN_PUBLISH_TO_SESSIONS(request, adminRequest) {
     const { broker, caller, sender } = adminRequest
-    adminRequest.requirePort()
+    adminRequest.requireMqttPort()
     const message = new QueueMessage()
     message.format = SESSION_FORMAT
     message.key = topicNameOf(broker, request)

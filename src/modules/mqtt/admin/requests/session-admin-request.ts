@@ -15,7 +15,7 @@ export type SessionOperations<Name extends string> = Readonly<
   Record<Name, (request: Request, adminRequest: SessionAdminRequest) => object | Promise<object>>
 >
 
-/** A stand-in for permission checks. Only MQTT clients publish retained messages, so the name alone decides. */
+/** A dummy message for permission checks on retained messages, which depend only on the topic name. */
 const ANY_RETAINED = new QueueMessage()
 
 /** The context of one admin request. Its sender has the rights of an MQTT client without a client id. */
@@ -47,7 +47,7 @@ export class SessionAdminRequest {
       throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
     const source = senders.sourceOf(request)
     const own = gate.permitOf(user, '', source)
-    // As for a device, a message must not be bridged to topics or queues that anyone can read.
+    // If only MQTT requires logins, do not bridge the message to topics or queues, which anyone could read.
     const staysInside = gate.isGuarded && accounts.hasOnlyGuest
     const permit = this.isRestricted
       ? own
@@ -63,7 +63,7 @@ export class SessionAdminRequest {
     return this.caller.deny(`user '${this.sender.user}' may not ${action}`)
   }
 
-  requirePort(): void {
+  requireMqttPort(): void {
     requirePort(this.#parts, 'mqtt', 1883)
   }
 }

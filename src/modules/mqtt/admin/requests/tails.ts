@@ -11,18 +11,18 @@ import type { SessionAdminRequest } from './session-admin-request.ts'
 
 const TAILS_MAX = 32
 
-/** Limits of a tail's buffer between two polls. The message that exceeds the size is the last one kept. */
+/** Limits of a tail's buffer between two polls: messages, and `BYTES_MAX`, which the last message may exceed. */
 const MESSAGES_MAX = 1000
 const BYTES_MAX = 1024 * 1024
 
-/** A tail ends if it is not polled for this long. Its next message or any other tail's poll detects that. */
+/** A tail (`ternmq mqtt tail`) ends if it is not polled for this long. */
 const IDLE_MS = 15_000
 
 /** Buffers live MQTT messages for `ternmq mqtt tail`, which polls. A tail is no session, and slows no publisher. */
 export class Tails {
   readonly #broker: Broker
-  readonly #open = new Map<string, Tail>()
-  #count = 0
+  readonly #openTails = new Map<string, Tail>()
+  #lastTailNumber = 0
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -33,7 +33,7 @@ export class Tails {
     const { host, settings } = this.#broker
     const filter = filterOf(this.#broker, request)
     this.#endAbandoned()
-    const known = this.#open.get(request.optionalText('tail') ?? '')
+    const known = this.#openTails.get(request.optionalText('tail') ?? '')
     // The filter must match too, because the audit log records the filter of the request.
     const isOwn = known?.filter === filter && known.adminRequest.sender.user === adminRequest.sender.user
     const tail = isOwn ? known : this.#startTail(filter, shownBytesOf(request), adminRequest)
@@ -44,28 +44,28 @@ export class Tails {
   }
 
   #startTail(filter: string, shownBytes: number, adminRequest: SessionAdminRequest): Tail {
-    adminRequest.requirePort()
+    adminRequest.requireMqttPort()
     if (!adminRequest.sender.permit.maySubscribe(filter)) throw adminRequest.deny(`subscribe to '${filter}'`)
-    if (this.#open.size >= TAILS_MAX)
+    if (this.#openTails.size >= TAILS_MAX)
       throw new MqError('busy', `${TAILS_MAX} tails are running: stop one of them`)
-    // The timestamp distinguishes the id from those of an earlier leader.
+    // Include the time in the tail's id, so that it differs from the ids that an earlier leader issued.
     const tail = new Tail(
-      `${this.#broker.host.clock.nowMs()}-${++this.#count}`,
+      `${this.#broker.host.clock.nowMs()}-${++this.#lastTailNumber}`,
       filter,
       shownBytes,
       adminRequest,
     )
-    this.#open.set(tail.id, tail)
+    this.#openTails.set(tail.id, tail)
     return tail
   }
 
   #endAbandoned(): void {
-    for (const tail of this.#open.values()) if (tail.isAbandoned) this.#end(tail)
+    for (const tail of this.#openTails.values()) if (tail.isAbandoned) this.#end(tail)
   }
 
   #end(tail: Tail): void {
     tail.stop()
-    this.#open.delete(tail.id)
+    this.#openTails.delete(tail.id)
   }
 }
 
@@ -78,7 +78,7 @@ class Tail {
   endMs = 0
   #items: DeviceMessage[] = []
   #bytes = 0
-  #leftOut = 0
+  #skippedCount = 0
 
   constructor(id: string, filter: string, shownBytes: number, adminRequest: SessionAdminRequest) {
     this.id = id
@@ -94,10 +94,10 @@ class Tail {
   }
 
   takeBuffered(): Pick<TailPart, 'items' | 'leftOut'> {
-    const part = { items: this.#items, leftOut: this.#leftOut }
+    const part = { items: this.#items, leftOut: this.#skippedCount }
     this.#items = []
     this.#bytes = 0
-    this.#leftOut = 0
+    this.#skippedCount = 0
     return part
   }
 
@@ -107,7 +107,7 @@ class Tail {
     if (this.isAbandoned) this.stop()
     if (!sender.permit.mayReceive(topicName, message)) return
     if (this.#items.length >= MESSAGES_MAX || this.#bytes >= BYTES_MAX) {
-      this.#leftOut++
+      this.#skippedCount++
       return
     }
     const [content, receivedMs] = [contentOf(broker, message, shownBytes), broker.host.clock.nowMs()]

@@ -9,7 +9,7 @@ import { malformedPacketError } from './mqtt-error.ts'
 
 export const UINT16_MAX = 0xffff
 
-/** Characters that make Mosquitto and Paho clients disconnect, so that a publisher could block them (§5.4.9). */
+/** Characters refused in strings: a publisher could use them to disconnect subscribers (MQTT 5.0 §5.4.9). */
 const DISALLOWED = /[\p{Cc}\p{Noncharacter_Code_Point}]/u
 
 /** Reads MQTT fields from a buffer range. Each method throws MqttError if the range is too short. */

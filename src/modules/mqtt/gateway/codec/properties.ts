@@ -18,7 +18,7 @@ interface Values {
   pairs: [name: string, value: string][]
 }
 
-/** Where a property can appear. `ack` means all packets with a packet id and reason codes. */
+/** The packet or will in which a property can appear. `ack` means all packets with a packet id and reason codes. */
 export type PropertyContext =
   | 'connect'
   | 'connack'

@@ -18,7 +18,7 @@ export interface Recipient {
  */
 export class PublishWriter {
   header = 0
-  /** This field and the next three are 0 if the packet has no such value. */
+  /** The packet id, and below the expiry, subscription id and topic alias. Each is 0 if the packet has none. */
   packetId = 0
   expirySeconds = 0
   subscriptionId = 0
@@ -26,8 +26,8 @@ export class PublishWriter {
   /** The subscription identifiers, if one copy serves several subscriptions. */
   subscriptionIds: readonly number[] | undefined
   omitsTopic = false
-  #key = ''
-  #keyBytes = 0
+  #cachedTopicName = ''
+  #cachedTopicBytes = 0
   readonly #topic = new ByteView()
   readonly #source = new ByteView()
   readonly #target = new ByteView()
@@ -65,15 +65,15 @@ export class PublishWriter {
   }
 
   #encodeTopic(key: string): number {
-    if (key !== this.#key) this.#keyBytes = this.#topic.buffer.write(key)
-    this.#key = key
-    return this.#keyBytes
+    if (key !== this.#cachedTopicName) this.#cachedTopicBytes = this.#topic.buffer.write(key)
+    this.#cachedTopicName = key
+    return this.#cachedTopicBytes
   }
 
   #perCopyPropertyBytes(): number {
     const { alias, expirySeconds, subscriptionId } = this
-    const bytes = (expirySeconds && 5) + (alias && 3) + idBytes(subscriptionId)
-    return this.subscriptionIds?.reduce((sum, id) => sum + idBytes(id), bytes) ?? bytes
+    const bytes = (expirySeconds && 5) + (alias && 3) + subscriptionIdBytes(subscriptionId)
+    return this.subscriptionIds?.reduce((sum, id) => sum + subscriptionIdBytes(id), bytes) ?? bytes
   }
 
   #putPerCopyProperties(buffer: Buffer, from: number): number {
@@ -88,8 +88,8 @@ export class PublishWriter {
       putInt16(buffer, at + 1, this.alias)
       at += 3
     }
-    if (this.subscriptionIds) for (const id of this.subscriptionIds) at = putId(buffer, at, id)
-    return putId(buffer, at, this.subscriptionId)
+    if (this.subscriptionIds) for (const id of this.subscriptionIds) at = putSubscriptionId(buffer, at, id)
+    return putSubscriptionId(buffer, at, this.subscriptionId)
   }
 
   #copy(at: number, source: Buffer, from: number, end: number): number {
@@ -99,11 +99,11 @@ export class PublishWriter {
   }
 }
 
-function idBytes(subscriptionId: number): number {
+function subscriptionIdBytes(subscriptionId: number): number {
   return subscriptionId && 1 + varintBytes(subscriptionId)
 }
 
-function putId(buffer: Buffer, at: number, subscriptionId: number): number {
+function putSubscriptionId(buffer: Buffer, at: number, subscriptionId: number): number {
   if (subscriptionId === 0) return at
   buffer[at] = PROPERTIES.subscriptionId.id
   return putVarint(buffer, at + 1, subscriptionId)

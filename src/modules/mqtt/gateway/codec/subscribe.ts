@@ -21,7 +21,7 @@ export interface Filter extends FilterOptions {
   readonly filter: string
 }
 
-/** Reads SUBSCRIBE's filters. Bridges imply No Local and Retain As Published, against loops. @throws MqttError */
+/** Reads SUBSCRIBE's filters. An MQTT bridge always gets No Local and Retain As Published. @throws MqttError */
 export function readSubscribe(reader: FieldReader, { isBridge, level }: Version): Filter[] {
   const { subscriptionId: identifier = 0 } = propertiesIn(reader, level, 'subscribe')
   return readFilters(reader, (filter) => {

@@ -101,7 +101,7 @@ function publish(
   { alias, isDuplicate, isRetained, message, packetId, qos }: PublishScan,
 ): void {
   const { aliases, caller, client, level } = device
-  // Enforce Receive Maximum only at QoS 2. MQTT.js ignores it, which backpressure makes harmless at QoS 1.
+  // Enforce Receive Maximum only at QoS 2: MQTT.js ignores it, and at QoS 1 backpressure limits the client anyway.
   const isCounted = qos === 2 && level === 5 && !isDuplicate
   if (isCounted && device.unreleasedCount >= device.receiveMax)
     throw new MqttError('receiveMaximumExceeded', `more than ${device.receiveMax} messages are in flight`)
@@ -131,13 +131,13 @@ function handleAck(device: Device, reader: FieldReader, type: number): void {
   const packetId = readPacketId(reader)
   const code = readCode(reader, level)
   readTrailingProperties(reader, level, 'ack')
-  if (type === PUBREL) release(device, packetId)
+  if (type === PUBREL) handlePubrel(device, packetId)
   else if (type === PUBCOMP) client.completed(packetId)
   else if (type === PUBREC && code < FIRST_FAILURE_CODE) client.received(packetId)
   else client.acknowledged(packetId)
 }
 
-function release(device: Device, packetId: number): void {
+function handlePubrel(device: Device, packetId: number): void {
   const isKnown = device.client.release(packetId)
   if (device.unreleasedCount > 0) device.unreleasedCount--
   device.replies.add(
@@ -172,7 +172,7 @@ function unsubscribe(device: Device, reader: FieldReader): void {
 /** Logs advice if a name has an EMQX-specific prefix. As in Mosquitto, such names are ordinary names. */
 function logEmqxPrefix({ clientId, parts }: Device, name: string, prefix: keyof typeof EMQX_ADVICE): void {
   if (name.startsWith(prefix))
-    parts.ignored.note(`EMQX's prefix ${prefix} in MQTT`, { clientId, advice: EMQX_ADVICE[prefix] })
+    parts.ignored.logOnce(`EMQX's prefix ${prefix} in MQTT`, { clientId, advice: EMQX_ADVICE[prefix] })
 }
 
 function checkedFilter(filter: string): string {

@@ -12,7 +12,7 @@ export interface NegotiatedOptions {
   readonly clientId: string
   readonly keepAliveSeconds: number
   readonly expirySeconds: number
-  /** This field and the next two limit what the client sends. */
+  /** The largest packet that the client may send. `receiveMax` and `aliasesMax` also limit the client. */
   readonly packetBytesMax: number
   readonly receiveMax: number
   readonly aliasesMax: number

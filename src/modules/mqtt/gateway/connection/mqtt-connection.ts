@@ -64,7 +64,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     this.markDirty()
   }
 
-  /** Flushes early if memory is low. A fan-out takes a buffer per subscriber, and the budget would close them. */
+  /** Flushes output early if memory is low, or a fan-out's buffers could exceed the budget and close subscribers. */
   override markDirty(): void {
     super.markDirty()
     this.sendIfNearlyFull()
@@ -122,7 +122,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     return !this.#input?.isLost && super.isBackedUp(bytesMax)
   }
 
-  /** Pauses reading while too many packets wait, but only between packets: a begun packet has claimed its memory. */
+  /** Whether to pause reading, because too many packets wait. A partly read packet is finished first. */
   protected override get isStalled(): boolean {
     return this.#input?.isFull === true && this.partialRequestBytes === 0
   }

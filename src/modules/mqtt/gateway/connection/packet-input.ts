@@ -6,7 +6,7 @@ import { PINGREQ, PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN } from '../codec/pack
 import type { Device } from './device.ts'
 import { handlePacket } from './handlers.ts'
 
-/** The pauses before a packet is retried. They are capped, because a quota may be raised in the meantime. */
+/** The delay before a packet is retried. `BLOCKED_RETRY_MS` caps quota waits, because a quota may be raised. */
 const BUSY_RETRY_MS = 1
 const BLOCKED_RETRY_MS = 500
 
@@ -36,7 +36,7 @@ export class PacketInput {
   #first: WaitingPacket | undefined
   #last: WaitingPacket | undefined
   #bytes = 0
-  #isBlocked = false
+  #isStoreBlocked = false
   /** Set while the first waiting packet waits for its retry. */
   #timer: Timer | undefined
 
@@ -51,7 +51,7 @@ export class PacketInput {
   /** Whether no more packets may be read. */
   get isFull(): boolean {
     if (this.isIdle) return false
-    const bytesMax = this.#isBlocked ? BLOCKED_BYTES_MAX : WAITING_BYTES_MAX
+    const bytesMax = this.#isStoreBlocked ? BLOCKED_BYTES_MAX : WAITING_BYTES_MAX
     return this.#bytes > bytesMax || this.device.parts.budget.memory.isScarce
   }
 
@@ -99,7 +99,7 @@ export class PacketInput {
   }
 
   #scheduleRetry(ms: number, isBlocked: boolean): false {
-    this.#isBlocked = isBlocked
+    this.#isStoreBlocked = isBlocked
     this.#timer ??= this.device.parts.broker.host.clock.after(ms, () => {
       this.#timer = undefined
       this.device.peer.proceed()

@@ -13,7 +13,7 @@ import type { PublishWriter, Recipient } from '../codec/publish-writer.ts'
 import type { MqttCounters } from '../counters.ts'
 import type { MqttSettings } from '../settings.ts'
 
-/** What all connections of an MQTT gateway share. That includes the codec, as they handle one packet at a time. */
+/** What all connections of an MQTT gateway share, including the codec, because only one packet is handled at a time. */
 export interface MqttParts extends Pick<GatewayContext, 'broker' | 'budget' | 'turn'> {
   readonly amqp: AmqpModel
   readonly mqtt: MqttModel
@@ -28,7 +28,7 @@ export interface MqttParts extends Pick<GatewayContext, 'broker' | 'budget' | 't
   readonly writer: PublishWriter
   /** Callbacks that wake clients which connected before the sessions were loaded. Also called at each tick. */
   readonly earlyClients: (() => void)[]
-  /** The size of the largest recently delivered body, for `SendWindow`. It decays at each tick. */
+  /** The size of the largest recently delivered body, to estimate send windows. It decays at each tick. */
   largestBytes: number
 }
 

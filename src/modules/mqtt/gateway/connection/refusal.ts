@@ -46,7 +46,7 @@ export function refusalOf(error: unknown, log: Logger): MqttError {
   return new MqttError('unspecifiedError', 'see the log of the broker')
 }
 
-/** Whether the broker, not the client, caused the disconnect. The will then waits for the client to return. */
+/** Whether the broker, not the client, caused the disconnect. The will message is then delayed by a grace period. */
 export function isOutage({ reason }: MqttError): boolean {
   return reason === 'serverShuttingDown' || reason === 'serverUnavailable'
 }

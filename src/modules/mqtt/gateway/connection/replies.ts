@@ -6,7 +6,7 @@ import { NOT_STORED_ERROR } from './refusal.ts'
 /** The replies of one turn, which wait for the store together. */
 interface ReplyBatch {
   readonly replies: Reply[]
-  /** The bitwise OR of the publish outcome flags of all its messages, for `syncNeedOf`. */
+  /** The combined outcome flags of the batch's publishes, which decide whether its replies wait for a disk sync. */
   outcome: number
   /** Whether the store has succeeded. Undefined while the batch still waits. */
   isStored: boolean | undefined

@@ -36,7 +36,7 @@ export class TopicAliases {
     return topic
   }
 
-  /** The alias that the broker assigns next, or 0 if all are used. Aliases are never reassigned. */
+  /** The topic alias that the broker assigns next, or 0 if all are used. Aliases are never reassigned. */
   get next(): number {
     const count = this.#sent?.size ?? 0
     return count < this.#sentMax ? count + 1 : 0

@@ -8,12 +8,12 @@ import type { SessionTable } from '../state/session-table.ts'
 import { qosOf } from '../types/options.ts'
 import type { DropReason } from '../types/reports.ts'
 
-/** Above this list size, low memory drops QoS 0 copies. A refusal would keep the message from all subscribers. */
+/** When memory is low, QoS 0 copies are dropped for a backlog above this size, so other subscribers still get them. */
 const LONG_LIST_BYTES = 1024
 
 const SHARE_RULES: QueueRules = { ...DEFAULT_QUEUE_RULES, hasDeadLetters: true }
 
-/** Sent QoS 2 messages never expire: the client keeps the packet id, and would take a later one for a duplicate. */
+/** Sent QoS 2 messages never expire: the client keeps the packet id, and would drop its next use as a duplicate. */
 const SESSION_RULES: QueueRules = { ...SHARE_RULES, keepsDelivered: ({ note }) => qosOf(note) === 2 }
 
 const WARNINGS: Partial<Record<DropReason, string>> = {
@@ -50,7 +50,8 @@ export class Backlogs implements QueueOwner {
 
   /** Finds a subscriber's queue, and caches it in `owner.queue`. */
   find(owner: Subscriber): Queue | undefined {
-    if (owner.queue?.isDeleted !== false) owner.queue = this.#parts.engine.find(spaceOf(owner), owner.name)
+    if (owner.queue?.isDeleted !== false)
+      owner.queue = this.#parts.engine.find(queueNamespaceOf(owner), owner.name)
     return owner.queue
   }
 
@@ -83,17 +84,20 @@ export class Backlogs implements QueueOwner {
   /** Returns the subscriber's queue, creating it if needed. Call it only if `refusal` allows the message. */
   ensureQueue(owner: Subscriber): Queue {
     const session = owner instanceof Session ? owner : undefined
-    owner.queue ??= this.#parts.engine.create(owner.name, shapeOf(spaceOf(owner), session?.isStored ?? true))
+    owner.queue ??= this.#parts.engine.create(
+      owner.name,
+      shapeOf(queueNamespaceOf(owner), session?.isStored ?? true),
+    )
     session?.outlet?.consume(owner.queue)
     return owner.queue
   }
 
   /**
-   * Sends or queues for a session a message that was read from the store.
+   * Sends a stored message to a session, or adds it to the session's queue.
    * @returns whether it was stored again
    * @throws as `QueueEngine.publish`
    */
-  assign(session: Session, message: QueueMessage, note: number): boolean {
+  sendOrEnqueue(session: Session, message: QueueMessage, note: number): boolean {
     const { engine } = this.#parts
     if (session.outlet?.canSendNow(note, 0)) {
       session.outlet.send(message, note)
@@ -124,6 +128,6 @@ export class Backlogs implements QueueOwner {
   }
 }
 
-function spaceOf(owner: Subscriber): string {
+function queueNamespaceOf(owner: Subscriber): string {
   return owner instanceof Session ? QUEUE_NAMESPACES.sessions : QUEUE_NAMESPACES.shares
 }

@@ -22,7 +22,7 @@ export class MessageCopies {
     return this.#has(session) && this.ranks[session.slot] === COPIES_MAX - 1
   }
 
-  /** Adds a copy, or merges it into the session's last one: for the same identifier, if `isAlways`, or if `isFull`. */
+  /** Adds a copy, or merges it into the session's last one: for equal subscription ids, if forced, or when full. */
   merge(session: Session, note: number, isAlways: boolean): void {
     const last = this.#has(session) ? this.notes[session.slot] : undefined
     if (last !== undefined && (isAlways || this.isFull(session) || identifierOf(last) === identifierOf(note)))

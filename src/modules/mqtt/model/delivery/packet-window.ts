@@ -14,13 +14,13 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
   readonly session: Session
   readonly link: SessionLink
   protected readonly parts: Parts
-  /** The deliveries in flight, by packet id. The value is undefined if no queue has the message. */
+  /** The deliveries in flight, by packet id. The value is undefined for a message that is in no queue. */
   #inFlightDeliveries: Map<number, Delivery | undefined> | undefined
   #stages: Map<number, Qos2Stage> | undefined
-  /** The packet ids that wait until one journal entry is stored. */
+  /** The QoS 2 packet ids whose next stage waits until the same journal entry is stored. */
   #batch: { readonly entryNumber: number; readonly ids: number[] } | undefined
   #lastId = 0
-  #lastOrder = 0
+  #lastPubrelOrder = 0
 
   constructor(parts: Parts, session: Session, link: SessionLink) {
     this.parts = parts
@@ -54,19 +54,19 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
     if (!this.isOpen || stage === 'received') return
     if (stage === 'sent') {
       this.#inFlightDeliveries?.get(packetId)?.ack()
-      this.parts.table.setPacketId(this.session, -packetId, ++this.#lastOrder)
+      this.parts.table.setPacketId(this.session, -packetId, ++this.#lastPubrelOrder)
       this.#advanceWhenStored(packetId, 'received')
     } else this.link.sendRelease(packetId, stage === 'released')
   }
 
-  /** Handles PUBCOMP. The id stays in use until that is stored, or a PUBREL after a crash could hit a new message. */
+  /** Handles PUBCOMP. The id stays in use until this is stored, or a resent PUBREL could hit a new message. */
   completed(packetId: number): void {
     if (!this.isOpen || this.#stages?.get(packetId) !== 'released') return
     this.parts.table.setPacketId(this.session, -packetId, undefined)
     this.#advanceWhenStored(packetId, 'completed')
   }
 
-  /** Chooses a packet id. A persistent session's follows from the message id, at any broker. @returns -1 if in use */
+  /** Chooses a packet id; -1 if in use. Persistent sessions derive it from the message id, to survive failover. */
   protected idFor(messageId: number): number {
     if (this.session.isStored) {
       const id = (messageId % ID_MAX) + 1
@@ -88,7 +88,7 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
   protected restoreIds(): void {
     const released = [...(this.session.packetIds ?? [])].filter(([id]) => id < 0)
     for (const [id, order] of released.sort((one, other) => one[1] - other[1])) {
-      this.#lastOrder = order
+      this.#lastPubrelOrder = order
       this.markInFlight(-id, 2, undefined)
       this.#advanceWhenStored(-id, 'received')
     }

@@ -7,7 +7,7 @@ import type { ClientChannel, Session, Subscription } from '../state/session.ts'
 import { identifierOf, packDeliveryFlags, qosOf } from '../types/options.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery-parts.ts'
 
-/** The work limit of one batch. A step costs about as much as delivering a small message. */
+/** The work limit for one batch of retained messages. A step costs about as much as delivering a small message. */
 const STEPS_PER_BATCH = 64
 const BYTES_PER_STEP = 4096
 
@@ -68,7 +68,7 @@ export class RetainedFeed {
     this.#isRunning = true
     const slices = new WorkSlices(this.#parts.clock, 16 * STEPS_PER_BATCH)
     const session = this.#session
-    // Wait for the commit, so that SUBACK is sent first.
+    // Wait until the subscription is stored, so that SUBACK is sent before the retained messages.
     await this.#wait('commit')
     await slices.pause()
     while (session.outlet && this.#scans.size > 0 && this.#parts.engine.isServing) {
@@ -97,7 +97,7 @@ export class RetainedFeed {
     this.#lastId = -1
     try {
       for (const walk of this.#scans.values()) {
-        const obstacle = this.#continue(walk, outlet)
+        const obstacle = this.#continueScan(walk, outlet)
         if (obstacle || this.#stepsLeft <= 0) return obstacle
       }
       return undefined
@@ -106,7 +106,7 @@ export class RetainedFeed {
     }
   }
 
-  #continue(walk: RetainedScan, outlet: ClientChannel): WaitReason | undefined {
+  #continueScan(walk: RetainedScan, outlet: ClientChannel): WaitReason | undefined {
     const { entries, subscription } = walk
     for (; this.#stepsLeft > 0; this.#stepsLeft -= 1 / 8) {
       const obstacle =
@@ -141,11 +141,11 @@ export class RetainedFeed {
     this.#stepsLeft -= 1 + entry.bytes / BYTES_PER_STEP
     if (message === 'lost' || message.key !== entry.name) this.#dropDamaged(entry)
     else if (!outlet.permit.mayReceive(entry.name, message)) backlogs.countDrop(owner, 'denied')
-    else if (backlogs.assign(owner, message, note)) this.#lastId = -1
+    else if (backlogs.sendOrEnqueue(owner, message, note)) this.#lastId = -1
     return undefined
   }
 
-  /** Reads a retained message. Reads ahead while the ids are consecutive and nothing else uses the store. */
+  /** Reads a retained message from the store. Consecutive ids are read ahead while nothing else uses the store. */
   #read({ id, name }: Retained): QueueMessage | 'lost' | 'cold' {
     if (id < 0) return this.#parts.retained.announced.get(name)?.copy() ?? 'lost'
     const reader = this.#parts.reader()

@@ -8,11 +8,11 @@ import type { DeliveryParts } from './delivery-parts.ts'
 import { MessageCopies } from './message-copies.ts'
 import type { SharedSubscription } from './shared-subscription.ts'
 
-/** A socket takes this much at once. Larger copies stay in memory, so only some are sent directly; the rest queue. */
+/** Messages up to this size can always bypass the log. Larger ones only up to `DIRECT_BYTES_MAX` for all copies. */
 const SMALL_BYTES = 16 * 1024
 const DIRECT_BYTES_MAX = 1024 * 1024
 
-/** Replaces the delivery flags of a copy that its session does not accept. */
+/** The value that replaces a message copy's delivery flags if its session cannot take it. */
 const DROPPED = -1
 
 export interface Routing {
@@ -22,7 +22,7 @@ export interface Routing {
   readonly shelf: Queue | undefined
   /** Whether to skip the filters that begin with a wildcard. */
   readonly isLiteral: boolean
-  /** Whether `QueueEngine.checkPublish` has passed for the message. */
+  /** Whether the message has already passed the queue engine's publish checks. */
   readonly isChecked: boolean
 }
 
@@ -33,10 +33,10 @@ export class Router {
   readonly #parts: DeliveryParts
   readonly #copies = new MessageCopies()
   readonly #shares: Share[] = []
-  /** The queues that share the message's first record, with their delivery flags in `#deliveryFlags`. */
+  /** The queues that all get the message from one shared log record. `#deliveryFlags` has their flags. */
   readonly #queues: Queue[] = []
   readonly #deliveryFlags: number[] = []
-  /** The indexes of the copies that need their own record. `#directCopies` has those that bypass the log. */
+  /** The indexes of the message copies that need their own log record, because their session gets several. */
   readonly #extraRecordCopies: number[] = []
   readonly #directCopies: number[] = []
   readonly #dropped: Subscriber[] = []
@@ -134,7 +134,7 @@ export class Router {
     message.id = id
   }
 
-  /** Keeps the topic's older retained message from being sent after this one. The broker's own are always current. */
+  /** Makes new subscriptions skip the topic's retained message, which must not arrive after this newer message. */
   #supersedeRetained(message: QueueMessage): void {
     const { retained, setup, table } = this.#parts
     const id = retained.tree.get(message.key)?.id ?? -1

@@ -5,7 +5,7 @@ import type { Delivery, Receiver, Subscription } from '../../../../broker/queues
 import type { ClientChannel, Session } from '../state/session.ts'
 import type { ConnectRequest, SessionLink } from '../types/client.ts'
 import { matches } from '../types/names.ts'
-import { identifierOf, MERGED, qosOf } from '../types/options.ts'
+import { ALL_IDENTIFIERS_FLAG, identifierOf, qosOf } from '../types/options.ts'
 import type { SessionPermit } from '../types/permit.ts'
 import type { DropReason } from '../types/reports.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
@@ -42,7 +42,7 @@ export abstract class SessionSender<Parts extends DeliveryParts>
     const { inFlight } = this
     if (inFlight > 0 && !this.parts.memory.hasRoom('deliveries', inFlight * DELIVERY_BYTES)) return 0
     const free = this.#inFlightMax - inFlight
-    // Apply the QoS 2 limit only while QoS 2 is in flight, because the credit also sizes the queue's reads.
+    // Apply the QoS 2 limit only while QoS 2 messages are in flight, because a lower credit also shrinks queue reads.
     return Math.max(this.qos2InFlight === 0 ? free : Math.min(free, this.#qos2Max - this.qos2InFlight), 0)
   }
 
@@ -87,7 +87,7 @@ export abstract class SessionSender<Parts extends DeliveryParts>
     if (failure) this.parts.backlogs.countDrop(this.session, failure)
     if (qos > 0 && !failure) this.markInFlight(packetId, qos, delivery)
     else if (qos === 2 && isDuplicate) {
-      // The client may have the packet id from an earlier connection, and needs its PUBREL.
+      // This resend was dropped, but the client may hold its packet id from an earlier connection, so send PUBREL.
       this.markInFlight(packetId, qos, delivery)
       this.received(packetId)
     } else delivery?.ack()
@@ -142,7 +142,8 @@ export abstract class SessionSender<Parts extends DeliveryParts>
     // QoS 0 is at most once, so never resend it.
     if (isDuplicate && packetId === 0) return 'offline'
     if (!this.permit.mayReceive(message.key, message)) return 'denied'
-    const identifiers = (note & MERGED) === 0 ? undefined : identifiersOf(this.session, message.key)
+    const identifiers =
+      (note & ALL_IDENTIFIERS_FLAG) === 0 ? undefined : identifiersOf(this.session, message.key)
     if (!this.link.send(message, note, packetId, isDuplicate, identifiers)) return 'tooLarge'
     totals.sent++
     totals.sentBytes += message.bodyBytes

@@ -78,7 +78,7 @@ export class SharedSubscription implements Receiver, Timed {
     try {
       if (member)
         engine.asMove(() =>
-          backlogs.assign(member.owner, message, applySubscriptionOptions(message.note, member.grant)),
+          backlogs.sendOrEnqueue(member.owner, message, applySubscriptionOptions(message.note, member.grant)),
         )
       else backlogs.countDrop(this.#share, 'denied')
       delivery.ack()
@@ -109,7 +109,7 @@ export class SharedSubscription implements Receiver, Timed {
     return undefined
   }
 
-  /** Finds an offline member that may read a message. Any client can join, and must not cause others to lose it. */
+  /** Finds an offline member that may read a message, so that a member without permission cannot cause its loss. */
   #offlineReader(message: QueueMessage): Subscription | undefined {
     for (const member of this.#share.members)
       if (member.owner.permit(this.#parts.setup.permitOf).mayReceive(message.key, message)) return member

@@ -22,7 +22,7 @@ export class DeviceFiles {
   readonly #settings: DeviceSettings
   readonly #log: Logger
   readonly #kinds: readonly DeviceFileKind[]
-  /** Each file's digest when this process started, or last found the file imported. */
+  /** The digest of each password or ACL file at this process's start or last import, to detect edits. */
   readonly #knownDigests = new Map<DeviceFileKind, string>()
   #reload: (() => void) | undefined
 
@@ -81,7 +81,7 @@ export class DeviceFiles {
     }
   }
 
-  /** Imports one file. It is read again, so that a long-running member does not restore the users from its start. */
+  /** Imports one file. It is read from disk again, because the content from the process's start may be outdated. */
   async #importing(
     broker: Broker,
     runner: StepRunner,
@@ -94,9 +94,9 @@ export class DeviceFiles {
     const stamp = stampOf(this.#disk, file)
     const [digest = ''] = stamp.split(' ')
     const isLast = devices[kind].fileStamp?.startsWith(digest) === true
-    // An edit plus SIGHUP counts as a command, like `device import`. SIGHUP alone may come from logrotate.
+    // Treat SIGHUP as an explicit import only if the file has changed, because logrotate sends SIGHUP too.
     const isEdit = isReload && digest !== this.#knownDigests.get(kind)
-    // Skip a file that is imported already, unless this is a reload and a start has left out some of its users.
+    // Skip a file that is imported already, unless this is a reload and the file lists users that were deleted.
     if (
       isLast &&
       !(isReload && kind === 'passwords' && (await listsDeletedUser(devices.passwords, runner, file)))
@@ -135,7 +135,7 @@ export class DeviceFiles {
       )
     if ((isReplica || catalogue.isJoined) && Number(modifiedMs) < Number(lastMs))
       throw new MqError('badSetting', `${path} is older than the file that the group has imported. Update it`)
-    // A copy of an old file has a new time, so check its digest. Only the last importer can have reverted an edit.
+    // Refuse content that was imported and later replaced, unless it is an edit or this group imported last.
     if (isEdit || !former.includes(digest) || group === catalogue.group) return true
     const advice =
       'is skipped, because another group has replaced this content. That group or ternmq device import can bring it back'
@@ -165,7 +165,7 @@ export function checkEditable(settings: DeviceSettings, kind: DeviceFileKind): v
 }
 
 /**
- * Checks an import by command.
+ * Checks that `ternmq device import` does not conflict with a configured file.
  * @returns the stamp of the configured file, if there is one
  * @throws MqError invalidParameter if that file's content differs; badSetting
  */

@@ -20,11 +20,11 @@ const OFFLINE: CallerSource = { address: '', ip: '' }
 /** Authenticates MQTT clients, and creates their permits. */
 export class DeviceGate {
   readonly #accounts: DeviceAccounts
-  readonly #hashes: DevicePasswordChecker
+  readonly #passwordChecker: DevicePasswordChecker
 
   constructor(parts: DeviceParts) {
     this.#accounts = new DeviceAccounts(parts)
-    this.#hashes = new DevicePasswordChecker(parts.broker.host.clock, parts.accounts.keys)
+    this.#passwordChecker = new DevicePasswordChecker(parts.broker.host.clock, parts.accounts.keys)
   }
 
   /** Whether some clients are refused or restricted. */
@@ -32,7 +32,7 @@ export class DeviceGate {
     return this.#accounts.isGuarded
   }
 
-  /** A warning for the operator if there are rules for users, but no users. */
+  /** A warning for the operator if ACL rules name users, but no users exist to authenticate those names. */
   get nameWarning(): string | undefined {
     const accounts = this.#accounts
     if (accounts.hasUsers || !accounts.allowsAnonymous || !accounts.hasRulesForUsers) return undefined
@@ -54,7 +54,7 @@ export class DeviceGate {
     const accounts = this.#accounts
     const { settings } = accounts.parts
     await accounts.tables.startupImport
-    // Wait for the ACL import, because a session without its rules would lose its backlog.
+    // Wait for the ACL import: without its rules, a session would be denied its queued messages and lose them.
     if (settings.mqttAclFile !== '' && !accounts.tables.rules.isInForce)
       throw new MqError('busy', 'mqttAclFile is not imported yet')
     // An unverifiable user name must not select rules, unless the operator has set `mqttTrustUserNames`.
@@ -86,6 +86,8 @@ export class DeviceGate {
     }
     if (certifiedUser || this.#accounts.trustsNames) return true
     const hash = this.#accounts.passwordHashOf(user)
-    return hash !== undefined && password !== undefined && this.#hashes.matches(hash, password, isWanted)
+    return (
+      hash !== undefined && password !== undefined && this.#passwordChecker.matches(hash, password, isWanted)
+    )
   }
 }

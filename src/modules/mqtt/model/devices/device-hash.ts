@@ -39,7 +39,7 @@ function hashProblemOf(text: string): string {
 export class DevicePasswordChecker {
   readonly #slices: WorkSlices
   readonly #pool: Pick<ScramKeys, 'enqueue'>
-  #last: Promise<unknown> = Promise.resolve()
+  #lastCheck: Promise<unknown> = Promise.resolve()
 
   constructor(clock: Clock, pool: Pick<ScramKeys, 'enqueue'>) {
     this.#slices = new WorkSlices(clock)
@@ -67,8 +67,8 @@ export class DevicePasswordChecker {
       if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
       return isWanted() ? pbkdf2Sync(...input) : undefined
     }
-    const digest = this.#last.then(compute, compute)
-    this.#last = digest
+    const digest = this.#lastCheck.then(compute, compute)
+    this.#lastCheck = digest
     return digest
   }
 }

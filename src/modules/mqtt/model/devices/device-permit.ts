@@ -53,7 +53,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     this.#isUnproven =
       user !== '' && !this.#principal && this.#hash === undefined && settings.mqttCertificateUser === 'none'
     this.#isRevoked = this.#principal?.refusal(source.ip) !== undefined
-    // No real user has an empty secret, so a device never gets the policies of a broker user with the same name.
+    // Use an empty secret, which no real user has, so a device never gets a same-named broker user's policies.
     const named = user === '' ? undefined : { name: user, secret: '' }
     this.caller = new Caller(access, source, this.#principal ?? named)
   }
@@ -78,7 +78,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     return this.may('read', topic) && mayReadOrigin(this, message)
   }
 
-  /** Refuses only a denied filter without wildcards. Mosquitto's clients expect wider filters to be accepted. */
+  /** Whether the client may subscribe. As Mosquitto's clients expect, filters with wildcards are not refused. */
   maySubscribe(filter: string): boolean {
     if (this.isValid && (/[+#]/.test(filter) || this.ruleFor('read', filter)?.access !== 'deny')) return true
     this.caller.logRefusal(`${this.#clientDescription} may not subscribe to '${filter.slice(0, 200)}'`)
@@ -133,7 +133,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     return bridge !== undefined && (isAllowed || (!rule && bridge === this.clientId))
   }
 
-  /** Finds the deciding rule among those that the last check loaded. As in Mosquitto, user rules precede patterns. */
+  /** Finds the deciding ACL rule, without reloading the rules. As in Mosquitto, user rules precede patterns. */
   ruleFor(action: DeviceAction, topic: string): DeviceRule | undefined {
     if (!this.#userRules || this.#principal?.isSuper) return undefined
     return decidingRule(this.#userRules, action, topic) ?? decidingRule(this.#patterns, action, topic, this)
@@ -143,7 +143,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     return `client '${this.clientId.slice(0, 200)}' ${this.user === '' ? 'without a user' : `of user '${this.user}'`}`
   }
 
-  /** Decides if no rule matches. MQTT shares messages with `amq.topic`, so a broker user gets only its rights there. */
+  /** The permission if no ACL rule matches. A broker user gets its rights on `amq.topic`, which MQTT shares. */
   #mayWithoutRule(action: DeviceAction, topic: string): boolean {
     const user = this.#principal
     if (!user) return !this.#userRules

@@ -58,7 +58,7 @@ export function checkDeviceUser(user: string): void {
     )
 }
 
-/** Omits the patterns that special characters in a client's names would widen. Usually returns the same list. */
+/** Omits the pattern rules that would allow too much, because the client's user name or id contains `+`, `#` or `/`. */
 export function patternsFor(
   all: readonly DeviceRule[],
   { clientId, user }: DeviceNames,
@@ -98,7 +98,7 @@ function matches(filter: string, topic: string, names: DeviceNames | undefined):
       at = afterName(topic, at, name)
       index++
     } else if (code === PLUS) at = afterLevel(topic, at)
-    // `a/#` also matches `a`
+    // A filter `a/#` also matches the topic `a`.
     else if (at === topic.length) return filter[index + 1] === '#'
     else if (topic.charCodeAt(at++) !== code) return false
   }

@@ -17,7 +17,7 @@ import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../../../protocol/
 const ENTRIES_MAX = 250_000
 const ENTRIES_PER_COMMIT = 500
 
-/** The key of the entry whose presence activates a table. Its value is the `fileStamp`. */
+/** The key of the special entry that marks a table as active. Its value identifies the last imported file. */
 const IN_FORCE_KEY = ''
 
 /** The limit for the history of imported files. Each file takes three words: digest, time and group. */
@@ -69,7 +69,7 @@ export class DeviceTable extends KeyedTable<string> implements CatalogueSection<
     return this.fileStamp !== undefined
   }
 
-  /** The stamp of the configured file that was imported last. In a catalogue, its group and earlier stamps follow. */
+  /** The digest and time of the last imported file. In a catalogue, the importing group and earlier imports follow. */
   get fileStamp(): string | undefined {
     return this.get(IN_FORCE_KEY)
   }
@@ -93,12 +93,12 @@ export class DeviceTable extends KeyedTable<string> implements CatalogueSection<
     return text === undefined ? undefined : { text }
   }
 
-  /** Returns what counts in a comparison: of a file stamp only the digest, because copies of a file differ in time. */
+  /** Returns the part of an entry to compare. For a file stamp that is the digest, because copies differ in time. */
   compared({ text }: Text): Text {
     return { text: /^[0-9a-f]{64}(?= )/.exec(text)?.[0] ?? text }
   }
 
-  /** Applies a catalogue entry. Unlike `set`, it needs no feature level: groups with a Java slave must apply it too. */
+  /** Applies a catalogue entry at any feature level, because groups with a Java RocketMQ slave must apply it too. */
   apply(name: string, value: Text | undefined): void {
     if (this.get(name) === value?.text) return
     const line = codec.encodeLine(name, value?.text ?? '', !value)
@@ -151,7 +151,7 @@ export class DeviceTable extends KeyedTable<string> implements CatalogueSection<
     return isJoined ? [stamp, group, ...before.split(' ', FORMER_STAMP_WORDS_MAX)].join(' ').trim() : stamp
   }
 
-  /** With `isGiven`, writes the names that `given` has; otherwise deletes those it lacks. @returns how many changed */
+  /** Writes the names that `given` has or, without `isGiven`, deletes those it lacks. @returns the change count */
   async #writeAll(
     names: readonly string[],
     given: ReadonlyMap<string, string>,
@@ -195,7 +195,7 @@ export class DeviceTables implements PasswordFeature {
   /** The import of the configured files, which logins wait for. It never rejects. */
   startupImport: Promise<unknown> | undefined
   readonly #runner: StepRunner
-  #last: Promise<unknown> = Promise.resolve()
+  #lastImport: Promise<unknown> = Promise.resolve()
 
   constructor(parts: DeviceTableParts) {
     this.passwords = new DeviceTable(parts, DEVICE_USERS, {
@@ -214,8 +214,8 @@ export class DeviceTables implements PasswordFeature {
 
   /** Runs an import after all earlier imports have ended. */
   run<Result>(work: (runner: StepRunner) => Promise<Result>): Promise<Result> {
-    const result = this.#last.then(() => work(this.#runner))
-    this.#last = Promise.allSettled([result])
+    const result = this.#lastImport.then(() => work(this.#runner))
+    this.#lastImport = Promise.allSettled([result])
     return result
   }
 }

@@ -4,7 +4,7 @@ import { readMappings } from '../types/topic-mappings.ts'
 
 const EXPECTED_FORMAT = 'FILTER=TOPIC, separated by semicolons'
 
-/** Not dynamic: otherwise a client of an unprotected port could map protected devices' messages to a topic. */
+/** Cannot be changed at runtime, or a client of an unprotected port could map protected MQTT messages to a topic. */
 export const mqttTopicMappings: Setting<string> = {
   ...text('', 'topics for the MQTT messages whose first level names none, such as +/telemetry/#=telemetry'),
   bounds: EXPECTED_FORMAT,

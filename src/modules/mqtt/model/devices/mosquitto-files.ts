@@ -38,7 +38,7 @@ type LineReader = (line: string, entries: Map<string, string>) => string | undef
 /** Ctrl+Z, with which some programs on Windows end a file. */
 const END_OF_FILE = '\u001a'
 
-/** Parses a file in steps. @throws MqError if no line is valid, or for any bad ACL line, whose loss could allow more */
+/** Parses a file in steps. @throws MqError if no line is valid, or for a bad ACL line, which may be a denial */
 export function* readingDeviceFile(kind: DeviceFileKind, file: UserFile): Steps<DeviceFile> {
   const result: DeviceFile = { entries: new Map(), problems: [], warnings: [] }
   const { entries, problems, warnings } = result

@@ -1,7 +1,7 @@
 import { ShardedMap } from '../../../../base/sharded-map.ts'
 import { levelEnd, matches } from '../types/names.ts'
 
-const FEW_CHILDREN = 16_384
+const FIRST_MAP_SIZE_MAX = 16_384
 
 /** The estimated memory of a `Branch`. */
 const BRANCH_BYTES = 256
@@ -10,7 +10,7 @@ interface Named {
   readonly name: string
 }
 
-/** A trie node. An item that is alone below a level is stored there directly, without further branches. */
+/** A trie node: a branch, or the item itself if it is the only one below its topic level. */
 type Node<Item> = Branch<Item> | Item
 
 class Branch<Item> {
@@ -19,7 +19,7 @@ class Branch<Item> {
   /** The number of items at and below this branch. */
   count = 0
   readonly #firstChildren = new Map<string, Node<Item>>()
-  /** The children beyond `FEW_CHILDREN`. None moves between the maps, so an iteration survives any change. */
+  /** The children that exceed the first map's limit. No child moves between the maps, so iterations survive changes. */
   #overflowChildren: ShardedMap<Node<Item>> | undefined
 
   child(level: string): Node<Item> | undefined {
@@ -27,7 +27,7 @@ class Branch<Item> {
   }
 
   set(level: string, child: Node<Item>): void {
-    if (this.#firstChildren.size === FEW_CHILDREN) this.#overflowChildren ??= new ShardedMap()
+    if (this.#firstChildren.size === FIRST_MAP_SIZE_MAX) this.#overflowChildren ??= new ShardedMap()
     if (this.#overflowChildren && !this.#firstChildren.has(level)) this.#overflowChildren.set(level, child)
     else this.#firstChildren.set(level, child)
   }
@@ -42,7 +42,7 @@ class Branch<Item> {
   }
 }
 
-/** A trie of MQTT topic names or filters. An iteration over many turns finds every item that exists throughout. */
+/** A trie of MQTT topic names or filters. Iterations may span turns, and miss no item that exists throughout. */
 export class NameTree<Item extends Named> {
   /** The estimated memory of the trie, without the items. */
   bytes = 0
@@ -83,7 +83,7 @@ export class NameTree<Item extends Named> {
     } else collectMatchingFilters(this.#root, name, 0, found)
   }
 
-  /** Yields the items that match a filter, and undefined for each other step. @param filter undefined for all items */
+  /** Yields the items that match a filter (default: all). It yields undefined in between, so that callers can pause. */
   *matching(filter?: string): Generator<Item | undefined, undefined> {
     const levels = (filter ?? '#').split('/')
     const rest = levels.at(-1) === '#' ? '#' : undefined

@@ -43,7 +43,7 @@ export interface BaseParts {
   readonly totals: SessionTotals
   readonly setup: SessionSetup
   readonly memory: HeapBudget
-  /** Like `HeapBudget.admits`, but also checks `SessionLimits.memoryBytesMax`. @param factor scales that limit */
+  /** Whether the heap budget and MQTT's own memory limit allow `bytes` more. @param factor scales MQTT's limit */
   hasMemory(kind: MemoryKind, bytes: number, requester: MemoryRequester, factor?: number): boolean
 }
 

@@ -13,7 +13,7 @@ type RetainedRow = [name: string] | [name: string, id: number, bytes: number, qo
 
 export interface Retained {
   readonly name: string
-  /** The message's id in the retained queue; -1 if the message is in `announced`. */
+  /** The message's id in the retained queue; -1 for a `$SYS` message, which is only kept in memory. */
   readonly id: number
   /** The body size. It becomes 0 when the message is deleted or replaced. */
   bytes: number
@@ -43,7 +43,7 @@ export class RetainedTable implements JournaledState {
   readonly kind = JOURNAL_KINDS.retained
   tree = new NameTree<Retained>()
   bytes = 0
-  /** An id above the ids of all entries. */
+  /** An upper bound: all retained messages have a lower id. */
   idEnd = 0
   /** The broker's own `$SYS` messages, which are only kept in memory. */
   readonly announced = new Map<string, QueueMessage>()

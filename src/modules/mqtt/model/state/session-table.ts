@@ -14,7 +14,7 @@ const FEW_SUBSCRIPTIONS = 256
 type SessionRow =
   | [id: string]
   | [id: string, user: string, expirySeconds: number, sinceMs: number, isOnline: number]
-/** A subscription's journal row. The `overtakenId`s of all rows accumulate, until a row has `retainedEnd` -1. */
+/** A subscription's journal row. Retained ids to skip (`overtakenId`) accumulate until a row has `retainedEnd` -1. */
 type SubscriptionRow =
   | [id: string, filter: string]
   | [id: string, filter: string, grant: number, retainedEnd: number, overtakenId?: number]
@@ -106,7 +106,7 @@ export class SessionTable {
     )
   }
 
-  /** Journals a persistent session's row lazily. A client that waits for it makes it urgent, with `whenStored`. */
+  /** Journals a persistent session's row. The write is deferred, unless a client waits for it with `whenStored`. */
   #journalRow({ isStored }: Session, kind: number, row: SessionRow | SubscriptionRow | PacketRow): void {
     if (isStored) this.#parts.engine.define(kind, JSON.stringify(row), false)
   }
@@ -136,7 +136,7 @@ export class SessionTable {
   }
 
   readonly #applySession = (row: SessionRow): void => {
-    const session = this.#ensure(row[0])
+    const session = this.#findOrCreateSession(row[0])
     if (row.length === 1) this.#removeFromMemory(session)
     else {
       session.user = row[1] === session.name ? session.name : row[1]
@@ -147,7 +147,7 @@ export class SessionTable {
   }
 
   readonly #applySubscription = (row: SubscriptionRow): void => {
-    const subscription = this.filters.ensure(this.#ensure(row[0]), row[1])
+    const subscription = this.filters.findOrAdd(this.#findOrCreateSession(row[0]), row[1])
     if (row.length === 2) this.filters.remove(subscription)
     else {
       subscription.grant = row[2]
@@ -158,7 +158,7 @@ export class SessionTable {
   }
 
   readonly #applyPacketId = ([id, packetId, order]: PacketRow): void => {
-    this.#putPacketId(this.#ensure(id), packetId, order)
+    this.#putPacketId(this.#findOrCreateSession(id), packetId, order)
   }
 
   #putPacketId(session: Session, packetId: number, order: number | undefined): void {
@@ -170,8 +170,8 @@ export class SessionTable {
     this.#sessionBytes += PACKET_ID_BYTES * (ids.size - size)
   }
 
-  /** Finds or creates a session. A load can see a session's subscriptions and packet ids before its own row. */
-  #ensure(id: string): Session {
+  /** Finds or creates a session. During replay, its subscriptions and packet ids can come before its own row. */
+  #findOrCreateSession(id: string): Session {
     return (
       this.find(id) ?? this.create(this.#parts.engine.find(QUEUE_NAMESPACES.sessions, id)?.name ?? id, true)
     )

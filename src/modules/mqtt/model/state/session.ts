@@ -76,7 +76,7 @@ export class Share {
   }
 }
 
-/** An MQTT session: all that an offline client has in memory. Each field costs 8 MB for a million sessions. */
+/** An MQTT session, which is all that an offline client has in memory. Keep it small: there can be millions. */
 export class Session implements Timed {
   /** The client id. */
   readonly name: string
@@ -91,7 +91,7 @@ export class Session implements Timed {
   outlet: ClientChannel | undefined
   /** The session's backlog queue, cached by `Backlogs`. */
   queue: Queue | undefined
-  /** Open QoS 2 packet ids. Positive keys await the client's PUBREL; negated keys its PUBCOMP, ordered by value. */
+  /** Open QoS 2 packet ids. A positive key awaits the client's PUBREL; a negated one its PUBCOMP, in value order. */
   packetIds: Map<number, number> | undefined
   dropped = 0
   /** Scratch space for `MessageCopies`: the index of this session's last copy. */
@@ -110,7 +110,7 @@ export class Session implements Timed {
     return this.#subscriptions instanceof Subscription ? 1 : (this.#subscriptions?.size ?? 0)
   }
 
-  /** Whether the session has subscriptions. If not, any left in `SubscriptionIndex` only wait to be freed. */
+  /** Whether the session has subscriptions. If not, its remaining entries in `SubscriptionIndex` are stale. */
   get isSubscribed(): boolean {
     return this.#subscriptions !== undefined
   }

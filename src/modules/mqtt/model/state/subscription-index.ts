@@ -31,7 +31,7 @@ export class SubscriptionIndex {
     return this.#found
   }
 
-  /** Lists the sessions subscribed to a name, also by shared subscriptions. Valid until the next `match`. */
+  /** Lists the sessions subscribed to a topic name, also through shared subscriptions. Valid until the next `match`. */
   *subscribers(name: string): Iterable<Session> {
     for (const first of this.match(name, false))
       for (let route: Route | undefined = first; route; route = route.next)
@@ -51,7 +51,7 @@ export class SubscriptionIndex {
   }
 
   /** Returns a session's subscription to a filter, creating it if it is missing. */
-  ensure(session: Session, filter: string): Subscription {
+  findOrAdd(session: Session, filter: string): Subscription {
     const known = session.subscription(filter)
     if (known) return known
     const subscription = new Subscription(filter, session)

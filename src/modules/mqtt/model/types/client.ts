@@ -26,7 +26,7 @@ export interface ConnectRequest extends ClientIdentity {
   readonly will: Will | undefined
 }
 
-/** Why the broker disconnects. `unavailable`: role lost or store failed. `partlyRead`: topic has outside queues. */
+/** Why the broker disconnects. `unavailable`: role lost, store failed. `partlyRead`: a filter misses remote queues. */
 export type CloseReason = 'takenOver' | 'operator' | 'unavailable' | 'partlyRead'
 
 /** How a connection ended. `normal` discards the will, `lost` publishes it, and `shutdown` allows a grace period. */
@@ -81,7 +81,7 @@ export type SubscribeResult = 'granted' | 'denied' | 'invalid' | 'overLimit'
 export interface SessionClient {
   /** Whether the session existed before. */
   readonly isResumed: boolean
-  /** Right after `publish`: the bridge's outcome flags. The acknowledgement must wait for their `syncNeedOf`. */
+  /** The flags from bridging the last published message. They decide whether its ack waits for a disk sync. */
   readonly outcome: number
   /** Starts or resumes deliveries. Call it after CONNACK, and whenever the connection has become writable. */
   resume(): void
@@ -94,7 +94,7 @@ export interface SessionClient {
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult
   /** Handles PUBREL. @returns whether the packet id was in use */
   release(packetId: number): boolean
-  /** Adds a subscription. Retained messages follow in a turn after `whenStored`. @param filter can be shared */
+  /** Adds a subscription, also a shared one (`$share/`). Retained messages follow after it is stored. */
   subscribe(filter: string, options: FilterOptions): SubscribeResult
   /** Removes a subscription. @returns whether it existed */
   unsubscribe(filter: string): boolean
@@ -104,6 +104,6 @@ export interface SessionClient {
   received(packetId: number): void
   /** Handles PUBCOMP. */
   completed(packetId: number): void
-  /** Ends the connection's use of the session. @param expirySeconds replaces CONNECT's value, unless that was 0 */
+  /** Ends the connection's use of the session. @param expirySeconds a new session expiry, ignored if CONNECT's was 0 */
   end(cause: EndCause, expirySeconds?: number): void
 }

@@ -7,7 +7,7 @@ export type Origin = 'exchange' | 'topic' | 'both'
 
 /** An MQTT client's permissions for log topics and for `amq.topic`. */
 export interface BridgePermit {
-  /** Whether MQTT is protected, while anyone can create, read and write log topics. */
+  /** Whether log topics are open to everyone, although MQTT clients are restricted. */
   readonly hasOpenTopics: boolean
   mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean
   mayUseExchange(action: 'write' | 'read', key: string): boolean

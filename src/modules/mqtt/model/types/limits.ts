@@ -16,7 +16,7 @@ export interface SessionLimits {
   readonly memoryBytesMax: number
   /** The time for clients to return after a restart or leader change, before their wills are published. */
   readonly willGraceMs: number
-  /** Whether overlapping subscriptions with different identifiers share one copy. Node-RED drops such a copy. */
+  /** Whether overlapping subscriptions get one copy with all their identifiers. Node-RED drops such a copy. */
   readonly mergesOverlaps: boolean
 }
 

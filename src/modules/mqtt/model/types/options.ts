@@ -20,7 +20,7 @@ export interface FilterOptions {
 
 const RETAIN = 4
 export const NO_LOCAL = 8
-export const MERGED = 8
+export const ALL_IDENTIFIERS_FLAG = 8
 
 export function packDeliveryFlags(qos: number, isRetained: boolean, identifier: number): number {
   return identifier * 16 + (isRetained ? RETAIN : 0) + qos
@@ -54,5 +54,7 @@ export function mergeDeliveryFlags(one: number, other: number): number {
     hasRetain(one | other),
     identifierOf(one),
   )
-  return note + (identifierOf(one) === identifierOf(other) ? one & MERGED : MERGED)
+  return (
+    note + (identifierOf(one) === identifierOf(other) ? one & ALL_IDENTIFIERS_FLAG : ALL_IDENTIFIERS_FLAG)
+  )
 }

@@ -12,11 +12,11 @@ export interface ClientIdentity {
 
 /** An MQTT client's current permissions. The methods are called for each message, and must not throw. */
 export interface SessionPermit extends BridgePermit {
-  /** False after the login was revoked. Messages then wait for the next connection. */
+  /** False after the login was revoked. The session's messages then stay queued for its next connection. */
   readonly isValid: boolean
   /** Whether the client may publish to a name. A will is checked at CONNECT, and again when it is due. */
   mayPublish(name: string): boolean
-  /** Also checked for each subscription of a resumed session. @param filter without `$share/GROUP/` */
+  /** Whether the client may subscribe. Rechecked when a session resumes. @param filter without `$share/GROUP/` */
   maySubscribe(filter: string): boolean
   mayReceive(name: string, message: QueueMessage): boolean
   /** Whether the client may resume or end a session that belongs to the user `owner`. */
@@ -34,7 +34,7 @@ export const PERMIT_ALL: SessionPermit = {
   mayUseExchange: () => true,
 }
 
-/** The permit if a client's permissions are unknown. Its will is not bridged; its session still gets messages. */
+/** The permit if a client's permissions are unknown: it gets messages, but its will reaches no other protocol. */
 export const PERMIT_UNKNOWN: SessionPermit = {
   ...PERMIT_ALL,
   hasOpenTopics: true,

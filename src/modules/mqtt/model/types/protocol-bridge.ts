@@ -17,7 +17,7 @@ export interface ProtocolBridge {
    * @throws MqError if it has changed nothing. `noPermission` becomes the result `denied`
    */
   onPublish(message: QueueMessage, qos: Qos, sender: Sender): number
-  /** Like `onPublish`, for a duplicate of a message whose records may not be durable yet. It stores nothing. */
+  /** Returns the publish outcome flags for a duplicate, whose original may not be durable yet. Stores nothing. */
   onDuplicate(name: string, sender: Sender): number
   /** The parsed setting `mqttTopicMappings`. */
   mappings: readonly TopicMapping[]
@@ -25,10 +25,10 @@ export interface ProtocolBridge {
   topicNamedBy(nameOrFilter: string): { readonly name: string } | undefined
   /** Returns the log topic that stores an MQTT publish, if any. */
   topicFor(name: string, permit: BridgePermit): { readonly name: string } | undefined
-  /** Looks up the topics of new filters. Called before the first of them is added. @throws MqError busy */
+  /** Looks up the log topics that new filters refer to, before the filters are added. @throws MqError busy */
   prepareFilters(filters: readonly string[]): void
   /** Called right before a subscription is added. @returns false to deny it */
   admitFilter(filter: string, permit: SessionPermit): boolean
-  /** Called in any role when a non-wildcard first level gets its first filter or loses its last, but not at a reset. */
+  /** Called, also at replicas, when a first topic level gets its first filter or loses its last, except by reset. */
   filtersChanged(firstLevel: string, isUsed: boolean): void
 }

@@ -5,7 +5,7 @@ import { oneOf, required, requiredInteger } from '../../../../admin/option.ts'
 import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/selection.ts'
+import { brokerOptions } from '../../../../admin/verbs/selection.ts'
 import { pushAll } from '../../../../base/lists.ts'
 import { javaPropertiesText } from '../../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -36,7 +36,7 @@ function groupRows(broker: string, info: JsonFields): Row[] {
 const showVerb = verb('cold-read', 'show', {
   about: 'show how many bytes of old messages groups pull, and their limits',
   empty: 'No broker has such limits.',
-  options: choice,
+  options: brokerOptions,
   mqadmin: { name: 'getColdDataFlowCtrInfo', flags: brokerFlags },
   async run({ cluster }, input) {
     const rows: Row[] = []
@@ -56,7 +56,7 @@ const limitVerb = verb('cold-read', 'limit', {
   options: {
     group,
     bytes: requiredInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'bytes in 5 s'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['group', 'bytes'],
   mqadmin: {
@@ -91,7 +91,7 @@ const limitVerb = verb('cold-read', 'limit', {
 
 const unlimitVerb = deletion('cold-read', 'unlimit', {
   about: 'remove the limit of a group',
-  options: { group, ...choice },
+  options: { group, ...brokerOptions },
   positional: ['group'],
   mqadmin: {
     name: 'removeColdDataFlowCtrGroupConfig',
@@ -127,7 +127,7 @@ const readAheadVerb = verb('cold-read', 'read-ahead', {
   about: 'switch read-ahead in the commit log on or off',
   options: {
     mode: oneOf('normal', ['normal', 'random', '0', '1'], 'normal: on, random: off'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['mode'],
   mqadmin: {

@@ -2,13 +2,13 @@ import type { Cluster } from '../../../../admin/cluster/cluster.ts'
 import { deletion } from '../../../../admin/deletion.ts'
 import { flag, required, requiredInteger, text } from '../../../../admin/option.ts'
 import { done, type Row, record, table, type Verb, verb } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/selection.ts'
+import { brokerOptions } from '../../../../admin/verbs/selection.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 
-const needs =
+const requirementText =
   'This requires the host:port of a RocketMQ controller (controllerAddr in the settings of its brokers). TernMQ has no controller.'
 
 const controller = required('host:port', 'address of a controller, or several joined by ;')
@@ -24,7 +24,7 @@ const metadataVerb = verb('controller', 'metadata', {
   about: 'show the leader and the members of a group of controllers',
   options: { controller },
   positional: ['controller'],
-  needs,
+  needs: requirementText,
   mqadmin: { name: 'getControllerMetaData', flags: controllerFlag },
   async run({ cluster }, input) {
     const [address = ''] = addressesOf(input.controller)
@@ -40,10 +40,10 @@ const replicasVerb = verb('controller', 'replicas', {
   options: {
     controller,
     broker: text('name', 'only this broker'),
-    cluster: choice.cluster,
+    cluster: brokerOptions.cluster,
   },
   positional: ['controller'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'getSyncStateSet',
     flags: { ...controllerFlag, 'b,brokerName': 'broker', 'c,clusterName': 'cluster', 'i,interval': '' },
@@ -73,7 +73,7 @@ const configVerb = verb('controller', 'config', {
   empty: 'The controllers have no settings.',
   options: { controller },
   positional: ['controller'],
-  needs,
+  needs: requirementText,
   mqadmin: { name: 'getControllerConfig', flags: controllerFlag },
   async run({ cluster }, input) {
     const rows: Row[] = []
@@ -94,7 +94,7 @@ const setVerb = verb('controller', 'set', {
     value: required('value', 'new value'),
   },
   positional: ['controller', 'name', 'value'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'updateControllerConfig',
     flags: { ...controllerFlag, 'k,key': 'name', 'v,value': 'value' },
@@ -111,7 +111,7 @@ const electVerb = verb('controller', 'elect', {
   about: 'make a replica the master of its broker',
   options: { ...replicaOptions, id: requiredInteger(BROKER_ID, 'id of the replica') },
   positional: ['controller', 'cluster', 'name', 'id'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'electMaster',
     flags: { ...controllerFlag, 'b,brokerId': 'id', 'bn,brokerName': 'name', 'c,clusterName': 'cluster' },
@@ -140,9 +140,9 @@ const forgetVerb = deletion('controller', 'forget', {
     alive: flag('also remove running replicas'),
   },
   positional: ['controller', 'name'],
-  needs,
+  needs: requirementText,
   destroys: ({ name }) => name,
-  // Match the text, because RocketMQ's ReplicasInfoManager uses the same code to refuse a running replica.
+  // Match the error text, because RocketMQ's controller uses the same error code for a replica that is still running.
   isMissing: ({ message }) => /Broker \S+ is not existed/.test(message),
   effect: ({ ids, name }) =>
     `This removes ${ids === undefined ? 'all replicas' : `the replicas ${ids}`} of ${name} from the controller.`,
@@ -175,7 +175,7 @@ const forgetVerb = deletion('controller', 'forget', {
 const epochsVerb = verb('controller', 'epochs', {
   about: 'show the epochs of masters in the log of each broker',
   empty: 'The brokers have no epochs.',
-  options: choice,
+  options: brokerOptions,
   needs: 'Only brokers with a RocketMQ controller have epochs (enableControllerMode).',
   needsCodes: ['notSupported', 'refused'],
   mqadmin: {

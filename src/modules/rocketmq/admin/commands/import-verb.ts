@@ -106,7 +106,7 @@ function checkOptionsFitSource(input: Readonly<Record<string, unknown>> & { read
       throw new MqError('invalidParameter', `--${flagOf(name)} is only for an import from ${owner}.`)
 }
 
-/** Converts the literal parts of name patterns to stored names. The target cluster's ports do not affect this. */
+/** Converts the name patterns of `--topics` or `--groups` to stored names, and keeps each `*`. */
 function storedPatterns(
   { spelling }: VerbContext,
   kind: NameKind,

@@ -10,10 +10,10 @@ import {
   type VerbContext,
   verb,
 } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/selection.ts'
+import { brokerOptions } from '../../../../admin/verbs/selection.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
-const needs = 'Lite topics require TernMQ 0.12.0 or RocketMQ 5.5.'
+const requirementText = 'Lite topics require TernMQ 0.12.0 or RocketMQ 5.5.'
 
 const parent = required('topic', 'parent topic')
 const group = required('group', 'name of the consumer group')
@@ -36,8 +36,8 @@ async function queryEachBroker(
 
 const brokerVerb = verb('lite', 'broker', {
   about: 'show the number of lite topics on brokers',
-  options: { ...choice, detail: flag('add the counts of each topic and group') },
-  needs,
+  options: { ...brokerOptions, detail: flag('add the counts of each topic and group') },
+  needs: requirementText,
   mqadmin: {
     name: 'getBrokerLiteInfo',
     flags: { 'b,brokerAddr': 'broker', 'c,cluster': 'cluster', 'd,showDetail': 'detail' },
@@ -58,7 +58,7 @@ const parentVerb = verb('lite', 'parent', {
   about: 'show the number of lite topics of a parent topic, and their groups',
   options: { parent },
   positional: ['parent'],
-  needs,
+  needs: requirementText,
   mqadmin: { name: 'getParentTopicInfo', flags: { 'p,parentTopic': 'parent' } },
   run: (context, input) =>
     queryEachBroker(context, input.parent, {
@@ -71,7 +71,7 @@ const topicVerb = verb('lite', 'topic', {
   about: 'show the subscribers and offsets of a lite topic',
   options: { parent, topic: required('topic', 'lite topic') },
   positional: ['parent', 'topic'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'getLiteTopicInfo',
     flags: { 'p,parentTopic': 'parent', 'l,liteTopic': 'topic', 's,showClientId': '' },
@@ -92,7 +92,7 @@ const clientVerb = verb('lite', 'client', {
     max: integer(1000, { min: 1, max: 1_000_000 }, 'maximum number of lite topics'),
   },
   positional: ['parent', 'group', 'client'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'getLiteClientInfo',
     flags: { 'p,parentTopic': 'parent', 'g,group': 'group', 'c,clientId': 'client', 's,showDetail': '' },
@@ -113,7 +113,7 @@ const groupVerb = verb('lite', 'group', {
     top: integer(20, { min: 1, max: 10_000 }, 'number of lite topics, those with the largest lag'),
   },
   positional: ['parent', 'group'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'getLiteGroupInfo',
     flags: { 'p,parentTopic': 'parent', 'g,group': 'group', 'l,liteTopic': 'topic', 'k,topK': 'top' },
@@ -127,9 +127,9 @@ const groupVerb = verb('lite', 'group', {
 
 const dispatchVerb = verb('lite', 'dispatch', {
   about: 'notify the clients of a group again about lite topics with messages',
-  options: { parent, group, client: text('clientId', 'only this client'), broker: choice.broker },
+  options: { parent, group, client: text('clientId', 'only this client'), broker: brokerOptions.broker },
   positional: ['parent', 'group'],
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'triggerLiteDispatch',
     flags: {

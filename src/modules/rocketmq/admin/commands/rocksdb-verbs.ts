@@ -2,10 +2,10 @@ import { oneOf, text, timeMs, timeOption } from '../../../../admin/option.ts'
 import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/selection.ts'
+import { brokerOptions } from '../../../../admin/verbs/selection.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
-const needs =
+const requirementText =
   'This requires a RocketMQ broker with RocksDB. TernMQ stores queues, timers and tables in its own files, which need no such maintenance.'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
@@ -18,9 +18,9 @@ const compareQueuesVerb = verb('rocksdb', 'queues', {
   options: {
     topic: text('topic', 'only this topic'),
     from: timeOption('only messages stored at or after this time'),
-    ...choice,
+    ...brokerOptions,
   },
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'checkRocksdbCqWriteProgress',
     flags: { 'c,cluster': 'cluster', 't,topic': 'topic', 'cf,checkFrom': 'from' },
@@ -42,9 +42,9 @@ const exportTablesVerb = verb('rocksdb', 'export-tables', {
   about: 'export the tables of brokers in RocksDB to JSON files',
   options: {
     types: text('types', 'tables, joined by ; (default: topics;subscriptionGroups;consumerOffsets)'),
-    ...choice,
+    ...brokerOptions,
   },
-  needs,
+  needs: requirementText,
   mqadmin: {
     name: 'rocksDBConfigToJson',
     flags: {
@@ -71,10 +71,10 @@ const timerEngineVerb = verb('rocksdb', 'timer-engine', {
   about: 'choose where timer messages are stored',
   options: {
     engine: oneOf('file', ['file', 'rocksdb', 'F', 'R'], 'timer wheel in files, or RocksDB'),
-    ...choice,
+    ...brokerOptions,
   },
   positional: ['engine'],
-  needs,
+  needs: requirementText,
   mqadmin: { name: 'switchTimerEngine', flags: { ...brokerFlags, 'e,engineType': 'engine' } },
   async run({ cluster }, input) {
     const masters = await cluster.masters(input)
@@ -86,8 +86,8 @@ const timerEngineVerb = verb('rocksdb', 'timer-engine', {
 
 const exportPopsVerb = verb('rocksdb', 'export-pops', {
   about: 'write unacknowledged popped messages from RocksDB to the log',
-  options: choice,
-  needs,
+  options: brokerOptions,
+  needs: requirementText,
   mqadmin: { name: 'exportPopRecord', flags: { ...brokerFlags, 'd,dryRun': '' } },
   async run({ cluster }, input) {
     const masters = await cluster.masters(input)

@@ -2,12 +2,12 @@ import { deletion } from '../../../../admin/deletion.ts'
 import { required, requiredInteger } from '../../../../admin/option.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, type Verb, verb } from '../../../../admin/verb.ts'
-import { choice } from '../../../../admin/verbs/selection.ts'
+import { brokerOptions } from '../../../../admin/verbs/selection.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 
-const needsContainer =
+const containerRequirementText =
   'This requires the host:port of a RocketMQ broker container (BrokerContainerStartup). TernMQ runs each broker in its own process (several with ternmq start --shards).'
 
 const container = required('host:port', 'address of a broker container')
@@ -16,7 +16,7 @@ const addBroker = verb('container', 'add-broker', {
   about: 'start a broker in a broker container',
   options: { container, configPath: required('path', 'broker.conf on the machine of the container') },
   positional: ['container', 'configPath'],
-  needs: needsContainer,
+  needs: containerRequirementText,
   mqadmin: {
     name: 'addBroker',
     flags: { 'c,brokerContainerAddr': 'container', 'b,brokerConfigPath': 'configPath' },
@@ -31,7 +31,7 @@ const removeBroker = deletion('container', 'remove-broker', {
   about: 'stop a broker in a broker container',
   options: { container, identity: required('identity', 'cluster:broker:id') },
   positional: ['container', 'identity'],
-  needs: needsContainer,
+  needs: containerRequirementText,
   destroys: ({ identity }) => identity,
   isMissing: ({ responseCode }) => responseCode === ResponseCode.BROKER_NOT_EXIST,
   effect: ({ identity }) => `This stops broker ${identity}.`,
@@ -53,7 +53,7 @@ const flushOffsetVerb = verb('broker', 'flush-offset', {
   about: 'set how much of the log of its master a replica assumes to be on disk',
   options: {
     offset: requiredInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'offset of the log'),
-    broker: choice.broker,
+    broker: brokerOptions.broker,
   },
   positional: ['offset'],
   needs: 'This is for RocketMQ replicas whose master is gone. TernMQ has no acting masters.',

@@ -27,7 +27,7 @@ export interface RefusedNames {
   readonly refusedGroups: Set<string>
 }
 
-/** Imports into one master of the target cluster. Unusable after any server has failed. */
+/** Imports into one master of the target cluster. After any server error, a new instance is needed. */
 export class BrokerImport {
   readonly target: TargetBroker
   readonly #job: ImportJob
@@ -50,7 +50,7 @@ export class BrokerImport {
     this.#targetTables = state.held
   }
 
-  /** @throws ClientError */
+  /** Begins an import at a target broker. @throws ClientError */
   static async begin(job: ImportJob, target: TargetBroker, names: RefusedNames): Promise<BrokerImport> {
     if (!job.options.dryRun) await target.begin()
     const delays = await ImportedDelays.of(target, job.context.signal)
@@ -93,7 +93,7 @@ export class BrokerImport {
    * Determines what to copy. Changes nothing.
    * @param sources the source brokers whose queues this broker gets
    * @param topics the chosen topics of all sources
-   * @param partitions see `PartitionImport.read`
+   * @param partitions the source queue of each Kafka partition, by topic
    */
   async plan(
     sources: readonly SourceBroker[],
@@ -130,7 +130,7 @@ export class BrokerImport {
   }
 
   /**
-   * Creates topics with only their first queues.
+   * Creates or grows topics to the given queue counts.
    * @param counts number of queues, by topic
    * @returns the names of the new topics
    */
@@ -184,7 +184,7 @@ export class BrokerImport {
     await mapConcurrently(behind, copy, CONCURRENT_QUEUES)
   }
 
-  /** @returns the number of offsets that have changed at the source */
+  /** Copies the consumer offsets. @returns the number of offsets that have changed at the source */
   async copyOffsets({ groups }: ImportSelection): Promise<number> {
     const isTaken = (group: string): boolean =>
       groups.has(group) && !this.#refusedNames.refusedGroups.has(group)
@@ -225,7 +225,7 @@ export class BrokerImport {
       : this.#topics.get(topic)?.queueOf(brokerName, queueId)
   }
 
-  /** Loads these topics' import progress from the target, even for topics that it should not have. */
+  /** Loads these topics' import progress from the target, even for topics that are not mapped to this broker. */
   async #loadProgress(topics: readonly string[]): Promise<void> {
     const countOf = (topic: string): number => this.#targetTables.configs.get(topic)?.readQueueNums ?? 0
     const queues = topics.flatMap((topic) =>
@@ -245,7 +245,7 @@ export class BrokerImport {
     }
   }
 
-  /** @param work returns the reason if the topic cannot be imported */
+  /** Runs work for one topic. @param work returns the reason if the topic cannot be imported */
   async #forTopic(topic: string, work: () => Promise<string | undefined>): Promise<void> {
     if (this.#refusedNames.refusedTopics.has(topic) || this.#job.context.signal.aborted) return
     const isDone = await attemptOrReport(this.#job, { what: 'topic', name: topic }, async () => {

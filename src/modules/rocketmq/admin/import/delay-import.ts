@@ -47,7 +47,7 @@ export class DelayImport {
     this.#parts = parts
   }
 
-  /** Groups whose pop checkpoints may still be timers at the source. Set by `scan`. */
+  /** Groups that may have unacknowledged pops, whose checkpoints are still timers at the source. Set by `scan`. */
   get poppingGroups(): ReadonlySet<string> {
     return this.#parts.waiting.poppingGroups
   }
@@ -58,7 +58,7 @@ export class DelayImport {
     for await (const delay of waiting.read(job.context.signal)) {
       if (delay.isRecall) this.#recalled.add(recallKeyOf(delay))
     }
-    // Count a rescheduled timer only once, and a recall not at all.
+    // Track the timers seen, to count a rescheduled timer only once. Recalls (timer cancellations) are not counted.
     const seen = new ImportedDelays()
     for await (const { delay, mark } of this.#missingAtTarget()) {
       if (!seen.lacks(delay, mark)) continue

@@ -25,7 +25,7 @@ export interface ImportJob {
   readonly source: Cluster
   readonly options: ImportOptions
   readonly report: ImportReport
-  /** Topics that passed the check for foreign messages in this import. Other clients may then send to them. */
+  /** Topics that had only imported messages at the target when first checked. Other clients may then send to them. */
   readonly accepted: Set<string>
 }
 

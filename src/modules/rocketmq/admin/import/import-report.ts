@@ -29,9 +29,9 @@ export class ImportReport {
   /** Called for each new item that is not imported. */
   onSkipped: (entry: SkippedItem) => void = () => undefined
   readonly #skipped = new Map<string, SkippedItem>()
-  /** Keys of the entries that a later session cannot find again, because the import has moved past their messages. */
+  /** Keys of skipped-message entries that a retry of the import would not report again, so they must be kept. */
   readonly #permanentKeys = new Set<string>()
-  readonly #announced = new Set<string>()
+  readonly #reportedKeys = new Set<string>()
 
   /** Whether no messages were left out. */
   get isComplete(): boolean {
@@ -52,18 +52,18 @@ export class ImportReport {
   /** Reports an item as not imported. Replaces an earlier entry for the same item. */
   addSkipped(entry: SkippedItem): void {
     const key = keyOf(entry)
-    if (!this.#announced.has(key)) this.onSkipped(entry)
-    this.#announced.add(key)
+    if (!this.#reportedKeys.has(key)) this.onSkipped(entry)
+    this.#reportedKeys.add(key)
     this.#skipped.set(key, entry)
   }
 
-  /** Reports messages that the import has skipped for good. The entry survives a new session. */
+  /** Reports messages that the import has skipped permanently. The entry is kept when the import retries. */
   addSkippedForGood(entry: SkippedItem): void {
     this.#permanentKeys.add(keyOf(entry))
     this.addSkipped(entry)
   }
 
-  /** Drops the entries that a new session reports again if they still apply. */
+  /** Drops the skipped-item entries before a retry of the import, which reports them again if they still apply. */
   resetForNewSession(): void {
     for (const key of this.#skipped.keys()) if (!this.#permanentKeys.has(key)) this.#skipped.delete(key)
   }

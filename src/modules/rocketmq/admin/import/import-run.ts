@@ -73,7 +73,7 @@ export class ImportRun {
     return this.#finalOutput(options.follow ? 'followed' : 'interrupted')
   }
 
-  /** @returns undefined if the import was interrupted */
+  /** Runs one attempt of the import. @returns undefined if it was interrupted */
   async #runSession(): Promise<Output | undefined> {
     const { context, options } = this.#job
     const session = await ImportSession.begin(this.#job)
@@ -90,7 +90,7 @@ export class ImportRun {
     return report.output({ state, text: texts[state], isFailure })
   }
 
-  /** @returns the result, if the import gives up */
+  /** Waits before the next attempt. @returns the final output if the import gives up */
   async #waitAfterError(error: unknown): Promise<Output | undefined> {
     const { context, options, report } = this.#job
     if (isSupersededImport(error)) return this.#finalOutput('replaced')
@@ -152,7 +152,7 @@ export class ImportRun {
       const lagMs = Math.round(clock.monoMs() - beginMs)
       if (!this.#lastStatus) await session.reportLeftBehind()
       this.#failedMs = undefined
-      const state = stateOf(round, lagMs)
+      const state = followStateOf(round, lagMs)
       this.#printStatus(state, lagMs)
       if (state !== 'behind') await pause(context, PAUSE_MS)
     }
@@ -175,7 +175,7 @@ export class ImportRun {
   }
 }
 
-function stateOf({ messages, offsets, open }: RoundResult, lagMs: number): keyof typeof followTexts {
+function followStateOf({ messages, offsets, open }: RoundResult, lagMs: number): keyof typeof followTexts {
   if (messages === 0 && offsets === 0 && open.length === 0) return 'idle'
   return lagMs > CAUGHT_UP_MS ? 'behind' : 'caughtUp'
 }

@@ -17,7 +17,7 @@ import { TargetBroker } from './target-broker.ts'
 
 /** The result of one copy round of an import. */
 export interface RoundResult {
-  /** Number of copied messages, without deliveries of delayed messages that the target already has. */
+  /** Number of copied messages, without the source's deliveries of delayed messages that were imported as timers. */
   readonly messages: number
   readonly offsets: number
   /** The open Kafka transactions that stop the copy of a queue, as `topic broker/queue@offset`. */
@@ -199,8 +199,8 @@ export class ImportSession {
 }
 
 /**
- * Returns why delayed messages stay at the source, if they do. One that both clusters deliver gets different offsets,
- * so no target offset fits a group that consumes it at the source. Consumers must therefore stop first.
+ * Returns why delayed messages are not imported, if so. Both clusters would deliver them, at different offsets, so a
+ * group that still consumes at the source would get wrong target offsets. Consumers must stop first.
  */
 function whyDelaysStay({ options }: ImportJob, connected: readonly string[]): string | undefined {
   if (options.delays === 'leave') return 'They stay at the source (--delays leave). A later run takes them.'

@@ -51,7 +51,7 @@ export class ImportedDelays {
     return taken
   }
 
-  /** The value of IMPORTED_DELAY for a delayed message. */
+  /** Builds the IMPORTED_DELAY property, which identifies an imported delayed message and its source. */
   static markOf(brokerName: string, delay: SourceDelay): string {
     const { message, isRecall } = delay
     const place = hashOf([
@@ -63,15 +63,15 @@ export class ImportedDelays {
     ])
     if (isRecall) return `${place} ${hashOf(['recall', recallKeyOf(delay)])}`
     const recall = message.topic === SystemTopic.TIMER ? [hashOf([recallKeyOf(delay)])] : []
-    return [place, identityOf(brokerName, message, delay), ...recall].join(' ')
+    return [place, contentHashOf(brokerName, message, delay), ...recall].join(' ')
   }
 
-  /** @param mark a result of `markOf` */
+  /** Records a delayed message as imported. @param mark its IMPORTED_DELAY property, from `markOf` */
   add(mark: string): void {
     for (const hash of mark.split(' ')) this.#hashes.add(hash)
   }
 
-  /** Whether the target lacks a message that waits at the source, or the recall of one that it has. */
+  /** Whether a pending delayed message, or the recall of an imported one, must still be imported. */
   lacks(delay: SourceDelay, mark: string): boolean {
     const [place = '', identity = ''] = mark.split(' ')
     if (this.#hashes.has(place)) return false
@@ -82,11 +82,11 @@ export class ImportedDelays {
 
   /** Whether a message in a source queue is the delivery of a delayed message that was already imported. */
   isDelivered(brokerName: string, message: MessageExt): boolean {
-    return this.#hashes.size > 0 && this.#hashes.has(identityOf(brokerName, message, message))
+    return this.#hashes.size > 0 && this.#hashes.has(contentHashOf(brokerName, message, message))
   }
 }
 
-function identityOf(brokerName: string, message: MessageExt, { topic, queueId }: TopicQueue): string {
+function contentHashOf(brokerName: string, message: MessageExt, { topic, queueId }: TopicQueue): string {
   const { bodyCrc, bornHost, bornTimestamp, properties, reconsumeTimes } = message
   const id = properties.get(PropertyName.UNIQ_KEY)
   return hashOf([brokerName, topic, queueId, id, bornTimestamp, bornHost.port, reconsumeTimes, bodyCrc])

@@ -51,7 +51,7 @@ export async function reportUnimportedData(
     ? PARKED_REASON
     : `${PARKED_REASON} RocketMQ also counts those that were resumed.`
   leaveSystem(SystemTopic.TRANS_CHECK_MAX_TIME, await parkedTransactionsOf(source), parked)
-  const traces = await countOf(source, SystemTopic.TRACE)
+  const traces = await messageCountOf(source, SystemTopic.TRACE)
   leaveSystem(SystemTopic.TRACE, traces, 'These are message traces. Read them at the source.')
   // With --follow, skip this: running producers always have open transactions, and later rounds copy them.
   const open = options.follow ? 0 : await openTransactionsOf(source, selection)
@@ -73,11 +73,11 @@ export async function reportUnimportedData(
 
 async function parkedTransactionsOf(source: SourceBroker): Promise<number> {
   const { address, held, servers } = source
-  if (!held.isTernmq) return countOf(source, SystemTopic.TRANS_CHECK_MAX_TIME)
+  if (!held.isTernmq) return messageCountOf(source, SystemTopic.TRANS_CHECK_MAX_TIME)
   return Number((await servers.broker(address, RequestCode.TERN_COUNT_PARKED)).extFields.count)
 }
 
-async function countOf(source: SourceBroker, topic: string): Promise<number> {
+async function messageCountOf(source: SourceBroker, topic: string): Promise<number> {
   const range = await undefinedIfMissing(rangeOf(source, { topic, queueId: 0 }))
   return range ? range.maxOffset - range.minOffset : 0
 }

@@ -46,7 +46,7 @@ export function changedOffsets(
   )
 }
 
-/** Returns a queue's start for Kafka clients, if the source hides records and the target lacks that offset. */
+/** Returns a source queue's start offset for Kafka clients, if it has one that the target does not have yet. */
 export function changedKafkaStart(queue: QueueCopy): QueueOffset[] {
   const [group, offset] = [KAFKA_START_GROUP, queue.range.topicStart]
   return offset === undefined || queue.groupOffsets?.get(group) === offset ? [] : [{ group, queue, offset }]

@@ -54,9 +54,9 @@ export class QueueCopy {
   #firstLeftOut: number | undefined
   /** Offset of the next message at the source. Undefined before the first one. */
   #nextOffset: number | undefined
-  /** The last message read. Each copy reads it again, to detect that the source has lost it since. */
+  /** The last message read. Each round reads it again, to detect whether the source has lost it since. */
   #lastMessage: Pick<ImportMark, 'queueOffset' | 'storedMs'> | undefined
-  /** Whether the last message was read in an earlier session, and is not yet compared with the source. */
+  /** Whether an earlier attempt's last imported message must still be compared with the source. */
   isUnchecked: boolean
   /** Whether imported messages may have expired at the target. Cleared once this is checked. */
   #hasExpired: boolean
@@ -94,7 +94,7 @@ export class QueueCopy {
     return this.isUnchecked || (this.#nextOffset ?? this.range.minOffset) < this.range.maxOffset
   }
 
-  /** Why the queue's import cannot continue, judged by its offset range alone. */
+  /** Why the queue's import cannot continue, as far as the source queue's offset range shows. Undefined if it can. */
   get conflict(): string | undefined {
     return this.#lastMessage && this.#lastMessage.queueOffset >= this.range.maxOffset
       ? MISMATCH_REASON
@@ -139,7 +139,7 @@ export class QueueCopy {
     const last = this.#lastMessage
     if (last?.queueOffset === first.queueOffset && last.storedMs !== first.storeTimestamp)
       return MISMATCH_REASON
-    // Only an older message can have expired unnoticed: a newer one's copy would still be in the target's log.
+    // Only a message older than the target's log can have been imported earlier and expired there since.
     const mayBeImported = this.#hasExpired && first.storeTimestamp < target.logBeginMs
     this.#hasExpired = false
     return mayBeImported && !job.options.append ? EXPIRED_REASON : undefined

@@ -31,7 +31,7 @@ export class ImportSelection {
     if (owner === undefined) return this.#isNamedTopic(topic)
     if (this.#options.topics === undefined && this.#options.groups === undefined) return true
     if (this.groups.has(owner)) return true
-    // The name of a pop retry topic contains both the group and the original topic.
+    // A pop retry topic is named GROUP_TOPIC or GROUP+TOPIC, so try each separator as the split point.
     const borders = isRetryTopic(topic) ? [...owner.matchAll(/[_+]/g)] : []
     return borders.some(({ index }) => {
       const popped = owner.slice(index + 1)
@@ -40,7 +40,7 @@ export class ImportSelection {
     })
   }
 
-  /** @throws ClientError notFound for a name that matches nothing */
+  /** Checks that each `--topics` and `--groups` name matches something. @throws ClientError notFound */
   check(): void {
     const names = {
       topics: this.#sources.flatMap(({ held }) => [...held.configs.keys()]),
@@ -66,7 +66,7 @@ function matcherOf(list: string | undefined): (name: string) => boolean {
   return (name) => patterns.some((parts) => matches(name, parts))
 }
 
-/** @param parts the pattern, split at each `*` */
+/** Whether a name matches a wildcard pattern. @param parts the pattern, split at each `*` */
 function matches(name: string, [first = '', ...parts]: readonly string[]): boolean {
   const last = parts.pop()
   if (last === undefined) return name === first

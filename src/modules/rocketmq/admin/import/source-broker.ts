@@ -25,7 +25,7 @@ export interface SourceBroker extends BrokerAddress {
   readonly offsets: readonly SourceOffsets[]
 }
 
-/** @throws ClientError */
+/** Reads a source broker's topics, groups and offsets. @throws ClientError */
 export async function readSource(servers: Cluster, broker: BrokerAddress): Promise<SourceBroker> {
   // Read the offsets first, so that the tables read next contain all their topics and groups.
   const { body } = await servers.broker(broker.address, RequestCode.GET_ALL_CONSUMER_OFFSET)

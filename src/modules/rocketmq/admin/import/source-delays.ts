@@ -66,10 +66,10 @@ export class SourceDelays {
     this.source = source
   }
 
-  /** @throws ClientError */
+  /** Takes a snapshot of a source broker's pending delayed messages. @throws ClientError */
   static async of(source: SourceBroker): Promise<SourceDelays> {
     const delays = new SourceDelays(source)
-    await delays.#addLevels()
+    await delays.#addDelayLevelRanges()
     const queue = { topic: SystemTopic.TIMER, queueId: 0 }
     // RocketMQ 4 has no timers, so the result can be undefined.
     const deliveredMs = await delays.#timerProgress()
@@ -107,7 +107,7 @@ export class SourceDelays {
     return dueMs < this.#deliveredMs || dueMs < ((await this.#timerProgress()) ?? Number.POSITIVE_INFINITY)
   }
 
-  async #addLevels(): Promise<void> {
+  async #addDelayLevelRanges(): Promise<void> {
     const { source } = this
     const { address, servers } = source
     const settings = await settingsOf(source)

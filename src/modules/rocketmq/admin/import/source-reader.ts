@@ -12,7 +12,7 @@ export interface SourceBatch {
   readonly next: number
 }
 
-/** @throws ClientError */
+/** Reads the next messages of a source queue. @throws ClientError */
 export function readBatch(
   source: SourceBroker,
   queue: TopicQueue,
@@ -21,7 +21,7 @@ export function readBatch(
   return (source.held.knowsKafka ? readCommittedBatch : pullBatch)(source, queue, offset, countMax)
 }
 
-/** Lets the broker report losses, because transactions, compaction and deletions also leave offset gaps. */
+/** Reads from a broker that reports lost ranges itself, because its offset gaps need not be losses. */
 async function readCommittedBatch(
   { address, servers }: SourceBroker,
   queue: TopicQueue,

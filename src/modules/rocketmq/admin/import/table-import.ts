@@ -6,7 +6,7 @@ import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
 import {
   type FileTopic,
-  hasOtherKafka,
+  kafkaSettingsDiffer,
   topicEntry,
   topicOfEntry,
 } from '../../../../admin/cluster-file/topic-entry.ts'
@@ -71,7 +71,7 @@ export async function importTopics(
     const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
     reportKafkaDifference(job, held, name, [entry, now])
     if (!now) warnOfLimits(job, name, entry)
-    else if (isKeptLocal(entry) && !isKeptLocal(now))
+    else if (isRemoteStorageOff(entry) && !isRemoteStorageOff(now))
       job.context.warn(
         `${name} has ${REMOTE_STORAGE}=false only at the source. A target with a bucket uploads its messages.`,
       )
@@ -79,7 +79,7 @@ export async function importTopics(
     const isSmall = now.readQueues < entry.readQueues || now.writeQueues < entry.writeQueues
     const readQueues = Math.max(now.readQueues, entry.readQueues)
     const kept = { ...now, readQueues, writeQueues: Math.max(now.writeQueues, entry.writeQueues) }
-    // Ignore a different permission: operators change it at the source to stop producers.
+    // Do not report different topic permissions, because operators change them at the source to stop producers.
     if (groupOfTopic(name) === undefined)
       reportDifference(job, 'topic', name, [{ ...entry, readQueues, perm: now.perm, kafka: now.kafka }, kept])
     return isSmall ? [topicOfEntry(name, kept, now)] : []
@@ -123,11 +123,11 @@ export async function importGroups(
   return put
 }
 
-function isKeptLocal({ kafka }: FileTopic): boolean {
+function isRemoteStorageOff({ kafka }: FileTopic): boolean {
   return kafka?.[REMOTE_STORAGE]?.toLowerCase() === 'false'
 }
 
-/** Warns of retention limits: RocketMQ and TernMQ before 0.12.0 store them, but do not enforce them. */
+/** Warns that the target will enforce retention limits which RocketMQ and TernMQ before 0.12.0 only store. */
 function warnOfLimits({ context }: ImportJob, topic: string, { attributes, kafka }: FileTopic): void {
   const limits = Object.entries({
     [RESERVE_TIME]: attributes[RESERVE_TIME],
@@ -157,7 +157,7 @@ function reportKafkaDifference(
     leave(
       `The target is an earlier TernMQ, which lacks ${textOf(entry)}: the records expire with its log files. Update it, and set these with ternmq apply.`,
     )
-  else if (entry.kafka && now && hasOtherKafka(entry, now))
+  else if (entry.kafka && now && kafkaSettingsDiffer(entry, now))
     leave(
       `The source has ${textOf(entry)}. The topic exists at the target, and keeps its own: ${textOf(now)}. Change them with ternmq apply or kafka-configs.sh before records expire there.`,
     )

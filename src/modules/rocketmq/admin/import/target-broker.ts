@@ -55,7 +55,7 @@ export class TargetBroker {
       this.logBeginMs = Number(extFields.logBeginMs)
       for (const part of decodeQueueProgress(body)) {
         const progress = { ...part, hasOthers: part.hasOthers || begun?.hasOthers === true }
-        // Only the last queue in a response can have an unfinished search, which the next request continues.
+        // The search for the last imported message can be unfinished only in a response's last queue. Continue it.
         begun = !part.mark && part.end > part.minOffset ? progress : undefined
         if (!begun) found.push(progress)
       }
@@ -63,7 +63,7 @@ export class TargetBroker {
     return found
   }
 
-  /** Returns the log offset and time up to which a topic's last deletion has dropped its timers. */
+  /** Returns the log offset and time of a topic's last deletion at the target, which dropped all its earlier timers. */
   async deletionOf(topic: string): Promise<Pick<QueueProgress, 'deletedEnd' | 'deletedMs'>> {
     const query = encodeImportEntries([{ topic, queueId: 0, before: 0 }])
     const { body } = await this.#request(RequestCode.TERN_GET_IMPORT_PROGRESS, {}, query)
@@ -88,7 +88,7 @@ export class TargetBroker {
     }
   }
 
-  /** @returns the number of records that were left out as too large */
+  /** Sends delayed messages to the target. @returns the number that were left out as too large */
   async importDelays(records: readonly Buffer[]): Promise<number> {
     return Number(
       (await this.#request(RequestCode.TERN_IMPORT_DELAYS, {}, Buffer.concat(records))).extFields.tooLarge,

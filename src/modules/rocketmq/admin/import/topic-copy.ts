@@ -93,7 +93,7 @@ export class TopicCopy {
     }
     if (this.parts.some(({ config }) => config.kafka?.get('message.timestamp.type') === 'LogAppendTime'))
       job.report.addSkipped({ what: 'topic', name: `${this.topic} (times)`, reason: APPEND_TIME_REASON })
-    // Allow foreign messages in retry and dead-letter topics: the target's consumers add them at any time.
+    // Allow non-imported messages in retry and dead-letter topics, because the target's consumers add them.
     if (job.options.append || job.accepted.has(this.topic) || groupOfTopic(this.topic) !== undefined)
       return undefined
     const isForeign = this.earlierSources.length === 0 && this.#progress.some(({ hasOthers }) => hasOthers)
@@ -117,7 +117,7 @@ export class TopicCopy {
       const unreadable = whyUnreadable(config, queueId)
       if (unreadable === undefined) continue
       if (queue.remainingCount > 0) return unreadable
-      // A queue may become unreadable after its import; then it cannot be compared with the source.
+      // Skip the comparison with the source, because the queue has become unreadable there since its import.
       queue.isUnchecked = false
     }
     return undefined

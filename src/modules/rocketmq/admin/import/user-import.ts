@@ -25,21 +25,22 @@ const RIGHT_KINDS = [
   { part: 'defaultRights', policyType: 'Default' },
 ] as const
 
-const NO_ACL =
+const NO_ACL_REASON =
   'The target has no users. Set authenticationEnabled and authorizationEnabled on it and run the import again, or use --skip-users.'
 
-const NO_SECRET =
+const NO_SECRET_REASON =
   'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user. Then run the import again.'
 
-const NO_ACCOUNT_SECRET =
+const NO_ACCOUNT_SECRET_REASON =
   'It is an ACL 1.0 account, whose secret the source does not return. Copy it from plain_acl.yml of the source to that of the target, which needs aclEnable=true.'
 
-const NO_PLAIN_ACL = 'It is an ACL 1.0 account. Set aclEnable=true on the target, and run the import again.'
+const NO_PLAIN_ACL_REASON =
+  'It is an ACL 1.0 account. Set aclEnable=true on the target, and run the import again.'
 
-const NO_ACCOUNT_LIST =
+const NO_ACCOUNT_LIST_REASON =
   'The source has aclEnable, but does not list its accounts. Copy plain_acl.yml of the source to the target, which needs aclEnable=true.'
 
-const NO_WHITE_ADDRESSES =
+const WHITE_ADDRESSES_REASON =
   'TernMQ has no global white addresses. Give the clients at these addresses an account, and let them sign their requests.'
 
 /** Copies the users and permissions that the target lacks. Existing ones are not changed. */
@@ -52,7 +53,7 @@ export class UserImport {
     this.#job = job
   }
 
-  /** @throws ClientError */
+  /** Copies the users and permissions from the source to the target. @throws ClientError */
   async run({ sources, targets }: BrokerPairs): Promise<void> {
     const job = this.#job
     for (const source of sources)
@@ -94,10 +95,11 @@ export class UserImport {
       })
       return
     }
-    for (const name of Object.keys(acl.users)) report.addSkipped({ what: 'user', name, reason: NO_ACL })
+    for (const name of Object.keys(acl.users))
+      report.addSkipped({ what: 'user', name, reason: NO_ACL_REASON })
   }
 
-  /** @returns the users that the server has afterwards */
+  /** Creates the missing users on one server. @returns the users that the server has afterwards */
   async #copyUsers(
     source: BrokerAddress,
     acl: FileAcl,
@@ -117,7 +119,7 @@ export class UserImport {
       if (!entry || known) continue
       const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
       const user = { username, user: { ...entry, password }, isNew: true }
-      if (!password) job.report.addSkipped({ what: 'user', name: username, reason: NO_SECRET })
+      if (!password) job.report.addSkipped({ what: 'user', name: username, reason: NO_SECRET_REASON })
       else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
         users.add(username)
     }
@@ -135,7 +137,7 @@ export class UserImport {
       for (const [name, right] of Object.entries(flatRights(acl[part]))) {
         const [subject] = splitRightKey(name)
         const there = entryOf(known, name)
-        if (there && textOf(there) !== textOf(right))
+        if (there && permissionTextOf(there) !== permissionTextOf(right))
           report.addSkipped({
             what: 'permission',
             name,
@@ -176,11 +178,11 @@ export class UserImport {
       const name = account.text('accessKey')
       if (known?.includes(name)) continue
       const put = (): Promise<unknown> =>
-        context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
+        context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, accountFieldsOf(account))
       if (!account.optionalText('secretKey'))
-        report.addSkipped({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
+        report.addSkipped({ what: 'user', name, reason: NO_ACCOUNT_SECRET_REASON })
       else if (known) await this.#create('user', name, put)
-      else report.addSkipped({ what: 'user', name, reason: NO_PLAIN_ACL })
+      else report.addSkipped({ what: 'user', name, reason: NO_PLAIN_ACL_REASON })
     }
   }
 
@@ -192,9 +194,13 @@ export class UserImport {
       !plain &&
       (await settingsOf({ servers: cluster, address: source.address })).get('aclEnable') === 'true'
     )
-      report.addSkipped({ what: 'user', name: `accounts of ${source.brokerName}`, reason: NO_ACCOUNT_LIST })
+      report.addSkipped({
+        what: 'user',
+        name: `accounts of ${source.brokerName}`,
+        reason: NO_ACCOUNT_LIST_REASON,
+      })
     for (const name of plain?.whiteAddresses ?? [])
-      report.addSkipped({ what: 'permission', name, reason: NO_WHITE_ADDRESSES })
+      report.addSkipped({ what: 'permission', name, reason: WHITE_ADDRESSES_REASON })
     return plain?.accounts ?? []
   }
 
@@ -207,7 +213,7 @@ export class UserImport {
   }
 }
 
-function textOf({ actions, decision, from }: FileAcl['rights'][string][string]): string {
+function permissionTextOf({ actions, decision, from }: FileAcl['rights'][string][string]): string {
   return `${actions.toSorted()} ${decision} ${from.toSorted()}`
 }
 
@@ -227,7 +233,7 @@ async function plainAclAt(
   }
 }
 
-function fieldsOf(account: JsonFields): Record<string, string | boolean | undefined> {
+function accountFieldsOf(account: JsonFields): Record<string, string | boolean | undefined> {
   const texts = ['accessKey', 'secretKey', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm']
   return {
     ...Object.fromEntries(texts.map((name) => [name, account.optionalText(name)])),

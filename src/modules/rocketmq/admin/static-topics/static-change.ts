@@ -48,7 +48,7 @@ export class StaticTopicChange {
     return change
   }
 
-  /** Like `open`, but returns the names of the topic's brokers without a master as `missing`. */
+  /** Reads a static topic's mapping. Brokers without a master are returned as `missing`, instead of failing. */
   static async read(
     { cluster }: VerbContext,
     topic: string,

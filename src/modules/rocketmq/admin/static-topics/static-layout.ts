@@ -38,7 +38,7 @@ export class StaticTopicLayout {
     }
   }
 
-  /** Merges the queues for which this mapping is newer. On a tie the queue's leader wins: it has the start offset. */
+  /** Takes the queues for which this mapping is newer. On a tie the queue's leader wins: it has the start offset. */
   #mergeNewer(mapping: QueueMapping): void {
     for (const [id, segments] of mapping.hostedQueues) {
       const other = this.queues.get(id)
@@ -95,7 +95,7 @@ export class StaticTopicLayout {
         ])
   }
 
-  /** Sets the start of a moving queue's new segment, at least half a block after the logical offset `end`. */
+  /** Sets the first logical offset of a moving queue's new segment, at least `BLOCK_OFFSETS` / 2 after `end`. */
   setSegmentStart(id: number, end: number): void {
     const segments = this.queues.get(id) ?? []
     const logicOffset = (Math.round(end / BLOCK_OFFSETS) + 1) * BLOCK_OFFSETS
@@ -116,7 +116,7 @@ export class StaticTopicLayout {
     return new Map(brokers.map((name) => [name, leaders.filter((leader) => leader === name).length]))
   }
 
-  /** Each segment gets a physical queue that was never used. */
+  /** Creates a segment of a logical queue, on a physical queue that was never used before. */
   #newSegment(bname: string, gen: number, logicOffset: number): MappingItem {
     const config = this.#configOf(bname)
     const queueId = Math.max(config.readQueueNums, config.writeQueueNums)

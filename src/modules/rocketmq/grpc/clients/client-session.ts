@@ -51,14 +51,14 @@ interface Consumer {
 export class ClientSession {
   readonly id: number
   readonly caller: GrpcCaller
-  /** Connection of the newest stream, or else of the first heartbeat. The session ends when it closes. */
+  /** The connection of the client's newest stream, or else of its first heartbeat. The session ends with it. */
   connection: Http2Connection
   /** The client's Telemetry streams, oldest first. There are several if it knows this broker by several names. */
   readonly streams = new Set<TelemetryStream>()
   readonly commands: ClientCommands
   /** The memory of this session that is currently charged to its connection. */
   countedBytes = 0
-  /** Monotonic time of its last Heartbeat call. */
+  /** Monotonic time of the client's last Heartbeat call. */
   heartbeatMs = Number.NEGATIVE_INFINITY
   readonly #parts: SessionParts
   readonly #channel: ClientChannel
@@ -129,7 +129,7 @@ export class ClientSession {
   }
 
   /**
-   * @returns whether the topic is new
+   * Adds a topic that the client produces to. @returns whether the topic is new
    * @throws Refusal
    */
   addProducerTopic(topic: string): boolean {
@@ -158,7 +158,7 @@ export class ClientSession {
     const consumer = this.#consumer
     yield* members.takingHeartbeat(client, {
       clientID: clientId,
-      // Without a stream the producer cannot receive transaction checks, so it must not use up their attempts.
+      // Join no producer groups without a Telemetry stream, or undeliverable transaction checks would use up attempts.
       producerGroups: this.#stream ? [...this.#topics] : [],
       heartbeatFingerprint: 0,
       withoutSub: consumer?.subscriptions === undefined,

@@ -46,7 +46,7 @@ export class ClientSessions {
     this.#parts = parts
   }
 
-  /** @throws Refusal */
+  /** Registers a client's new Telemetry stream. @throws Refusal */
   opened(stream: TelemetryStream): void {
     const session = this.#sessionOf(stream.caller, stream.connection)
     session.streams.add(stream)
@@ -81,7 +81,7 @@ export class ClientSessions {
     await this.#register(session, body)
     this.#changeAndRecount(session, () => session.sendSettings(stream, settings))
     stream.settingsMs ??= this.#parts.broker.host.clock.monoMs()
-    if (this.#rejectsRoute(session, stream.settingsMs)) stream.finish()
+    if (this.#isStuckJavaClient(session, stream.settingsMs)) stream.finish()
   }
 
   /** Handles the Heartbeat call. */
@@ -132,16 +132,15 @@ export class ClientSessions {
   }
 
   /**
-   * Detects a Java client that is stuck: if the first settings from new addresses are late, it rejects routes with them
-   * until that stream ends (ClientSessionImpl keeps a cancelled future). It then repeats its settings without
-   * heartbeats.
+   * Detects a Java client that repeats its settings without heartbeats. After a late settings response, a bug in its
+   * ClientSessionImpl makes it reject all routes with this broker's addresses, until the stream ends.
    */
-  #rejectsRoute({ caller, heartbeatMs }: ClientSession, settingsMs: number): boolean {
+  #isStuckJavaClient({ caller, heartbeatMs }: ClientSession, settingsMs: number): boolean {
     const silentMs = this.#parts.broker.host.clock.monoMs() - Math.max(heartbeatMs, settingsMs)
     return caller.language === 'JAVA' && silentMs > HEARTBEAT_MS_MAX
   }
 
-  /** @throws Refusal */
+  /** Returns a client's session, creating it if needed. @throws Refusal */
   #sessionOf(caller: GrpcCaller, connection: Http2Connection): ClientSession {
     const known = this.#sessions.get(caller.key)
     if (known) return known
@@ -208,7 +207,7 @@ export class ClientSessions {
   }
 }
 
-/** @throws Refusal */
+/** Checks that the settings are of a producer or a supported consumer type. @throws Refusal */
 function checkClientType({ clientType = 0, publishing, subscription }: Settings): void {
   if (!publishing && !subscription)
     throw new Refusal(Code.BAD_REQUEST, 'the settings must have publishing or subscription')

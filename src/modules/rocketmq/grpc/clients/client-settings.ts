@@ -12,7 +12,7 @@ import { POLLING_MS_MAX } from '../receive/polling-time.ts'
 import { BATCH_SIZE_MAX } from '../receive/receive.ts'
 import { isLiteType } from './client-types.ts'
 
-/** The retry policy for producers. It and the consumer retry count below are RocketMQ's defaults. */
+/** The retry policy for producers. Like `RETRY_TIMES` for consumers, it is RocketMQ's default. */
 const PRODUCER_POLICY = retryPolicyOf({ initial: 10, max: 1000, multiplier: 2 }, 3)
 const RETRY_TIMES = 16
 

@@ -5,7 +5,7 @@ import { groupOf, topicOf } from '../names.ts'
 import { Refusal } from '../status.ts'
 
 /**
- * Checks that exactly the lite consumers use lite groups, because the group decides what a receive reads.
+ * Checks that lite consumers use lite groups and other consumers do not: the group decides what is read.
  * @throws Refusal
  */
 export function checkLiteMode(broker: Broker, type: number | undefined, subscription: Subscription): void {

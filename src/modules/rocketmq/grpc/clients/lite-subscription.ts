@@ -23,7 +23,7 @@ export async function syncLiteSubscription(
       `action must be from 0 to ${liteActions.length - 1}, got ${request.action}`,
     )
   const [group, topic] = [groupOf(request.group), topicOf(request.topic)]
-  const start = request.offsetOption && startOf(request.offsetOption)
+  const start = request.offsetOption && liteStartOf(request.offsetOption)
   await broker
     .feature(rocketmqModel)
     .lite.subscriptions.change(
@@ -33,7 +33,7 @@ export async function syncLiteSubscription(
   call.respond(StatusOnly, { status: OK })
 }
 
-function startOf({ offset, policy = 0, tailN, timestamp }: OffsetOption): LiteStart {
+function liteStartOf({ offset, policy = 0, tailN, timestamp }: OffsetOption): LiteStart {
   if (offset !== undefined) return { type: 'OFFSET', value: offset }
   if (tailN !== undefined) return { type: 'TAIL_N', value: tailN }
   return timestamp === undefined ? { type: 'POLICY', value: policy } : { type: 'TIMESTAMP', value: timestamp }

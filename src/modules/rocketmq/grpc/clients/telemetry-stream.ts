@@ -24,7 +24,7 @@ export interface TelemetryOwner {
 /** The Telemetry call: a long-lived stream on which client and broker both send commands. */
 export class TelemetryStream extends GrpcStream {
   readonly caller: GrpcCaller
-  /** Monotonic time of the first settings of the client. */
+  /** Monotonic time at which the client first sent its settings. */
   settingsMs: number | undefined
   readonly #owner: TelemetryOwner
   /** Unparsed commands. They are handled one at a time, because a parsed command takes many times its size. */
@@ -54,7 +54,7 @@ export class TelemetryStream extends GrpcStream {
     this.#owner.closed(this)
   }
 
-  /** Never times out: some clients send their settings only minutes after they reconnect. */
+  /** Always false, so the stream never times out: some clients send their settings minutes after they reconnect. */
   protected override get needsMessage(): boolean {
     return false
   }

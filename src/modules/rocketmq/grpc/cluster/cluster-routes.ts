@@ -20,7 +20,7 @@ import type { OwnRoute } from './own-route.ts'
 const FRESH_MS = 1000
 const USABLE_MS = 3000
 
-/** NameServer timeouts: the first if the topic's brokers are cached, the second if they are not. */
+/** Timeout for a NameServer query if the topic's brokers are cached. Otherwise `NAMESRV_UNCACHED_MS_MAX` applies. */
 const NAMESRV_MS_MAX = 1000
 const NAMESRV_UNCACHED_MS_MAX = 2500
 
@@ -113,7 +113,7 @@ export class ClusterRoutes implements GrpcCluster {
     return routes.sort((one, other) => (one.brokerName < other.brokerName ? -1 : 1))
   }
 
-  /** @throws MqError busy, notSupported if a topic without a route may exist */
+  /** Checks that a topic without a route really does not exist. @throws MqError busy, notSupported if it may */
   #checkMissing(topic: string, all: RouteView['others']): void {
     const { role, settings, topics } = this.#broker
     for (const [name, route] of all)
@@ -147,7 +147,7 @@ export class ClusterRoutes implements GrpcCluster {
     return known
   }
 
-  /** @throws MqError invalidParameter, busy */
+  /** Loads a topic's route data. Concurrent callers share one load. @throws MqError invalidParameter, busy */
   #loadOnce(topic: string): Promise<RouteView> {
     checkTopic(topic)
     const loading = this.#loading.get(topic) ?? this.#load(topic).finally(() => this.#loading.delete(topic))
@@ -198,7 +198,7 @@ export class ClusterRoutes implements GrpcCluster {
     return routes
   }
 
-  /** Whether to create the topic. Also true for a new topic, which another broker may still be creating elsewhere. */
+  /** Whether to create the topic. Also true for a recently created one, which may not exist on all brokers yet. */
   #needsCreation(topic: string, others: RouteView['others']): boolean {
     const { topics } = this.#broker
     if (groupOfTopic(topic) !== undefined || topics.isSystem(topic)) return false
@@ -244,7 +244,7 @@ export class ClusterRoutes implements GrpcCluster {
     return new Map(await Promise.all(asked))
   }
 
-  /** @throws MqError busy */
+  /** Asks the NameServers which brokers have a topic. @throws MqError busy */
   async #queryNameServers(topic: string, limitMs: number): Promise<Placement | undefined> {
     try {
       return await withTimeout(this.#broker.host.clock, this.#placements.load(topic), limitMs)
@@ -256,7 +256,7 @@ export class ClusterRoutes implements GrpcCluster {
 
   #cacheView(topic: string, { listed, others }: Pick<RouteView, 'listed' | 'others'>): RouteView {
     const { host, topics } = this.#broker
-    // Keep the old list: a restarted NameServer lists no topics yet, and would omit broker groups that are down.
+    // If the NameServers list no brokers, as after their restart, keep the old list, which has groups that are down.
     const view = { listed: listed ?? this.#viewOf(topic)?.listed, others, loadedMs: host.clock.monoMs() }
     const exists = topics.get(topic) !== undefined || [...others.values()].some((route) => route?.topic)
     const placed = this.#placements.find(topic)

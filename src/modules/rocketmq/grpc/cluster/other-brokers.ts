@@ -8,7 +8,7 @@ import type { ForwardedCall } from '../../model/bodies/forwarded-call.ts'
 import { GRPC_CALL, GRPC_ROUTE, type RouteQuery } from '../../model/bodies/grpc-calls.ts'
 import type { GrpcRoute } from '../../model/bodies/grpc-route.ts'
 
-/** Timeouts for another broker to return its route, and to create a topic. Clients give up after 3 s. */
+/** Timeout for another broker's route; `CREATE_MS_MAX` applies if it creates a topic. Clients give up after 3 s. */
 const READ_MS_MAX = 1000
 const CREATE_MS_MAX = 1500
 
@@ -16,7 +16,7 @@ const REQUEST_MS_MAX = 2500
 
 /** A warning about a broker is repeated after this time. */
 const WARNING_INTERVAL_MS = 600_000
-const WARNINGS_MAX = 1000
+const WARNED_BROKERS_MAX = 1000
 
 /** The route of another broker. */
 export interface OtherRoute extends GrpcRoute {
@@ -100,7 +100,7 @@ export class OtherBrokers {
     const { clock, log } = this.#host
     const text = `broker ${brokerName} ${problem}`
     if (clock.monoMs() - (this.#warnedMs.get(text) ?? Number.NEGATIVE_INFINITY) < WARNING_INTERVAL_MS) return
-    if (this.#warnedMs.size >= WARNINGS_MAX) this.#warnedMs.clear()
+    if (this.#warnedMs.size >= WARNED_BROKERS_MAX) this.#warnedMs.clear()
     this.#warnedMs.set(text, clock.monoMs())
     log.warn(error === undefined ? {} : { error }, text)
   }

@@ -11,7 +11,7 @@ const NEW_TOPIC_MS = 10_000
 
 /** This broker's entry in the routes of 5.x clients. Other brokers request it, even while gRPC is off here. */
 export class OwnRoute {
-  /** Returns undefined while this broker does not listen for gRPC. */
+  /** Returns this broker's gRPC addresses; undefined while it does not listen for gRPC. */
   ports: () => GrpcPorts | undefined = () => undefined
   readonly #broker: Broker
   readonly #createdMs = new WeakMap<Topic, number>()

@@ -22,7 +22,7 @@ export const NO_BYTES: Buffer = Buffer.alloc(0)
 /** One writer shared by all encode calls. It is empty between calls. */
 export const writer = new WireWriter()
 
-/** @throws MqError badBody */
+/** Decodes a protobuf message. @throws MqError badBody */
 export function decode<Value>({ read }: Pick<Codec<Value>, 'read'>, bytes: Buffer): Value {
   return read(new WireReader(bytes))
 }

@@ -7,7 +7,7 @@ export const GRPC_PROBE_PREFIX: Buffer = Buffer.from(
   'latin1',
 )
 
-/** @param mark in hex */
+/** Builds the port probe of `ternmq doctor`. @param mark identifies the probe, in hex */
 export function encodeGrpcProbe(mark: string): Buffer {
   return Buffer.concat([GRPC_PROBE_PREFIX, Buffer.from(mark, 'hex')])
 }

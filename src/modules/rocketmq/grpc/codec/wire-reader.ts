@@ -38,19 +38,19 @@ export class WireReader {
     if (++this.#fieldCount > FIELDS_MAX)
       throw new MqError('badBody', `the request has more than ${FIELDS_MAX} fields: send it in parts`)
     const tag = this.int32()
-    if (tag < 8 || this.#high !== 0) throw this.#invalid('an invalid field number')
+    if (tag < 8 || this.#high !== 0) throw this.#invalidError('an invalid field number')
     return tag
   }
 
   int32(): number {
     const first = this.#at < this.#end ? (this.#bytes[this.#at] as number) : 0x80
     this.#high = 0
-    if (first >= 0x80) return this.#longInt32()
+    if (first >= 0x80) return this.#readMultiByteInt32()
     this.#at++
     return first
   }
 
-  #longInt32(): number {
+  #readMultiByteInt32(): number {
     const bytes = this.#bytes
     let low = 0
     for (let index = 0; index < VARINT_BYTES_MAX && this.#at < this.#end; index++) {
@@ -60,7 +60,7 @@ export class WireReader {
       if (index >= 4) this.#high |= index === 4 ? bits >> 4 : bits << (7 * index - 32)
       if (byte < 0x80) return low
     }
-    throw this.#invalid('an incomplete number')
+    throw this.#invalidError('an incomplete number')
   }
 
   /** Reads a 64-bit integer. Values beyond 2^53 are rounded. */
@@ -79,15 +79,15 @@ export class WireReader {
 
   /** Reads a `bytes` field. Returns a view of the input, not a copy. */
   bytes(): Buffer {
-    const at = this.#advance(this.#length())
+    const at = this.#advance(this.#readLength())
     return this.#bytes.subarray(at, this.#at)
   }
 
   string(): string {
-    const at = this.#advance(this.#length())
+    const at = this.#advance(this.#readLength())
     const text = stringCache.at((this.#at - at) % STRING_CACHE_SIZE, this.#bytes, at, this.#at)
     if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(at, this.#at)))
-      throw this.#invalid('a text that is not UTF-8')
+      throw this.#invalidError('a text that is not UTF-8')
     return text
   }
 
@@ -107,7 +107,7 @@ export class WireReader {
   int32s(into: number[]): void {
     const outerEnd = this.#enter()
     for (; this.#at < this.#end && this.#fieldCount < FIELDS_MAX; this.#fieldCount++) into.push(this.int32())
-    if (this.#at < this.#end) throw this.#invalid('too long a list')
+    if (this.#at < this.#end) throw this.#invalidError('too long a list')
     this.#end = outerEnd
   }
 
@@ -129,35 +129,35 @@ export class WireReader {
   skip(tag: number): void {
     const type = tag & 7
     if (type === VARINT) this.int32()
-    else if (type === SIZED) this.#advance(this.#length())
+    else if (type === SIZED) this.#advance(this.#readLength())
     else if (type === FIXED_64) this.#advance(8)
     else if (type === FIXED_32) this.#advance(4)
-    else throw this.#invalid(`the unknown wire type ${type}`)
+    else throw this.#invalidError(`the unknown wire type ${type}`)
   }
 
   /** Enters a nested message. @returns the end position of the enclosing message */
   #enter(): number {
     const outerEnd = this.#end
-    const length = this.#length()
+    const length = this.#readLength()
     this.#end = this.#at + length
     return outerEnd
   }
 
-  #length(): number {
+  #readLength(): number {
     const length = this.int32()
     if (length < 0 || this.#high !== 0 || length > this.#end - this.#at)
-      throw this.#invalid('a field that is longer than its message')
+      throw this.#invalidError('a field that is longer than its message')
     return length
   }
 
   /** Advances by `bytes`. @returns the previous position */
   #advance(bytes: number): number {
-    if (bytes > this.#end - this.#at) throw this.#invalid('an incomplete field')
+    if (bytes > this.#end - this.#at) throw this.#invalidError('an incomplete field')
     this.#at += bytes
     return this.#at - bytes
   }
 
-  #invalid(what: string): MqError {
+  #invalidError(what: string): MqError {
     return new MqError('badBody', `the request is not valid protobuf: it has ${what} before byte ${this.#at}`)
   }
 }

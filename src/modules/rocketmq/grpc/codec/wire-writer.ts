@@ -70,7 +70,7 @@ export class WireWriter {
 
   string(tag: number, value: string): void {
     this.#writeTag(tag)
-    if (value.length <= SHORT_LENGTH_MAX && this.#ascii(value)) return
+    if (value.length <= SHORT_LENGTH_MAX && this.#tryWriteAscii(value)) return
     const bytes = Buffer.byteLength(value)
     this.#unsigned(bytes)
     this.#reserve(bytes)
@@ -127,7 +127,7 @@ export class WireWriter {
   }
 
   /** Writes a short ASCII string. @returns false, having written nothing, if it has other characters */
-  #ascii(text: string): boolean {
+  #tryWriteAscii(text: string): boolean {
     const buffer = this.#buffer
     let at = this.#at
     buffer[at++] = text.length

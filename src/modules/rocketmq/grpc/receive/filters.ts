@@ -11,7 +11,7 @@ export function expressionTypeOf(filter: FilterExpression | undefined): string {
   return filter?.type === FilterType.SQL ? ExpressionType.SQL92 : ExpressionType.TAG
 }
 
-/** @throws MqError subscriptionParseFailed */
+/** Converts a gRPC filter expression to a RocketMQ subscription. @throws MqError subscriptionParseFailed */
 export function subscriptionOf(
   topic: string,
   filter: FilterExpression | undefined,

@@ -11,7 +11,7 @@ const DEADLINE_MS_MIN = 5000
 /** A long poll ends this long before the call's deadline, but not before half of the time has passed. */
 const MARGIN_MS = 1500
 
-/** Fraction of the deadline used for polling if a client states no polling time; the rest is its request timeout. */
+/** The fraction of a call's deadline that a long poll uses if the client states no polling time. */
 const DEADLINE_SHARE_MAX = 3 / 4
 
 const MS_BY_UNIT: Readonly<Record<string, number>> = {

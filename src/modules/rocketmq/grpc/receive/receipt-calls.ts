@@ -122,7 +122,7 @@ export class ReceiptCalls {
     return this.#messageOf(handle, groupOf(group), topicOf(topic))
   }
 
-  /** @throws Refusal if the handle has expired. A renewed handle is valid, whatever time it contains */
+  /** Returns the popped message of a receipt handle. @throws Refusal if the handle has expired and was not renewed */
   #messageOf(handle: ReceiptHandle, group: string, topic: string): HeldMessage {
     const { host, settings } = this.#broker
     if (handle.brokerName !== settings.brokerName)

@@ -49,7 +49,7 @@ export function heldMessageOf(handle: ReceiptHandle, group: string, named: strin
 }
 
 /**
- * @param setting name of the setting that defines the minimum
+ * Checks the range of an invisible time. @param setting the setting that defines the minimum
  * @throws Refusal
  */
 export function checkInvisibleTime(invisibleMs: number, msMin: number, setting?: string): void {

@@ -22,7 +22,7 @@ export interface HeldDelivery extends HeldMessage {
 
 /** The messages of one response to a push consumer. */
 export interface Receipts {
-  /** Renewal stops if this connection is lost, or a missed response would block its messages for hours. */
+  /** The client's connection. Renewal stops when it closes, or a lost response would hide messages for hours. */
   readonly connection: { readonly isClosed: boolean }
   readonly popTimeMs: number
   /** Monotonic time of the response. */
@@ -120,7 +120,7 @@ export class ReceiptRenewal {
     }
   }
 
-  /** @returns the messages that are not acknowledged yet */
+  /** Extends the invisible time of these messages. @returns those that are not acknowledged yet */
   #renewHeld(messages: readonly HeldDelivery[]): HeldDelivery[] {
     const { host } = this.#broker
     const invisibleMs = this.#settings.defaultInvisibleTimeMills

@@ -46,15 +46,15 @@ interface PoppedMessage {
   readonly repeatCount: number
 }
 
-/** One ReceiveMessage call, from its pop to the end of its response. The broker treats it as its own connection. */
+/** One ReceiveMessage call, from its pop to the end of its response. The broker treats each as a connection. */
 export class ReceiveResponse implements PopWaiter, WaitingPeer {
   readonly id: number
   readonly call: StreamCall
   readonly request: PopRequest
   readonly #parts: ReceiveParts
   readonly #isRenewed: boolean
-  /** Number of the pop's operations that are in progress. */
-  #stepCount = 0
+  /** Number of waits that the pop has started and not ended yet. */
+  #openWaitCount = 0
   #takenBytes = 0
   #isEnded = false
 
@@ -96,12 +96,12 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   }
 
   onWaitStart(): void {
-    this.#stepCount++
+    this.#openWaitCount++
     this.call.connection.onWaitStart()
   }
 
   onWaitEnd(): void {
-    this.#stepCount--
+    this.#openWaitCount--
     this.call.connection.onWaitEnd()
   }
 
@@ -111,10 +111,10 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
 
   /** Ends a waiting receive with an empty response. The client then sends the next receive. */
   interrupt(): void {
-    if (this.#stepCount === 0) this.#respond(NO_MESSAGE)
+    if (this.#openWaitCount === 0) this.#respond(NO_MESSAGE)
   }
 
-  /** Counts the popped bytes at once, or all receives of the connection would take messages in the same turn. */
+  /** Charges popped bytes to the connection at once, or all its receives could pop in one turn, past its limit. */
   took(bytes: number): void {
     if (this.#isEnded) return
     this.#takenBytes = bytes
@@ -174,7 +174,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
       this.#parts.log.warn({ group, topic: this.request.topic, reason }, 'did not deliver a damaged message')
     const messages = bodies.flatMap((bytes) => decodeMessages(bytes, damaged))
     const popped: PoppedMessage[] = []
-    // Queue offsets and messages are in the same order, but damaged messages are missing.
+    // Match messages to queue offsets by their order, skipping the offsets of damaged messages, which are missing.
     for (const queue of queues) {
       const { consumedCounts, queueId, topic } = queue
       for (const queueOffset of queue.queueOffsets) {

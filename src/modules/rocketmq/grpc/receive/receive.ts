@@ -41,7 +41,7 @@ interface ReceiveCallsParts extends Pick<GrpcParts, 'budget' | 'settings'> {
  */
 export class ReceiveCalls {
   readonly #parts: ReceiveCallsParts
-  readonly #shared: ReceiveParts
+  readonly #receiveParts: ReceiveParts
   /** The receives that have no response yet, by consumer group. */
   readonly #pendingByGroup = new MultiMap<string, ReceiveResponse>()
   readonly #byConnection = new MultiMap<Http2Connection, ReceiveResponse>()
@@ -50,7 +50,7 @@ export class ReceiveCalls {
 
   constructor(parts: ReceiveCallsParts) {
     this.#parts = parts
-    this.#shared = { ...parts, onEnded: (response) => this.#ended(response) }
+    this.#receiveParts = { ...parts, onEnded: (response) => this.#untrackReceive(response) }
   }
 
   receive(given: ReceiveMessageRequest, call: StreamCall): void | Promise<void> {
@@ -86,7 +86,7 @@ export class ReceiveCalls {
     for (const response of this.#byConnection.of(connection)) response.interrupt()
   }
 
-  /** @throws Refusal; MqError groupNotExist */
+  /** Converts a ReceiveMessage request to a pop request. @throws Refusal; MqError groupNotExist */
   #popRequestOf(given: ReceiveMessageRequest, caller: GrpcCaller): PopRequest {
     const { broker, sessionIdOf, settings } = this.#parts
     const { attemptId, autoRenew, batchSize, filterExpression, invisibleDuration } = given
@@ -136,7 +136,7 @@ export class ReceiveCalls {
     return { ...request, queueIds: new Set(own.map(({ queueId }) => queueId)) }
   }
 
-  /** @throws MqError busy */
+  /** Waits until the quotas allow a receive, at most until `untilMs`. @throws MqError busy */
   #awaitQuota(call: StreamCall, request: PopRequest, untilMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       call.onClosed = call.caller.awaitQuota({
@@ -156,8 +156,12 @@ export class ReceiveCalls {
     const { broker, budget } = this.#parts
     call.markIdle()
     if (call.isClosed) return
-    const response = new ReceiveResponse(this.#shared, call, { id: budget.nextId(), request, isRenewed })
-    this.#began(response)
+    const response = new ReceiveResponse(this.#receiveParts, call, {
+      id: budget.nextId(),
+      request,
+      isRenewed,
+    })
+    this.#trackReceive(response)
     try {
       const waitMs = Math.max(untilMs - broker.host.clock.monoMs(), 0)
       if (broker.feature(rocketmqModel).lite.isBound(request.group, request.topic))
@@ -169,14 +173,14 @@ export class ReceiveCalls {
     }
   }
 
-  #began(response: ReceiveResponse): void {
+  #trackReceive(response: ReceiveResponse): void {
     const { call, request } = response
     this.#pendingByGroup.add(request.group, response)
     this.#byConnection.add(call.connection, response)
     if (request.queueIds) this.#groupsWithSkippedQueues.add(request.group)
   }
 
-  #ended(response: ReceiveResponse): void {
+  #untrackReceive(response: ReceiveResponse): void {
     const { call, request } = response
     this.#byConnection.delete(call.connection, response)
     this.#pendingByGroup.delete(request.group, response)

@@ -19,13 +19,13 @@ const statusByOutcome: Readonly<Record<Exclude<AppendOutcome, 'notWritable'>, St
   },
 }
 
-/** Responds to a send once all its messages have a result. A message's append token is its index. */
+/** Responds to a send request once all its messages have a result. `appended` identifies a message by its index. */
 export class SendResponse implements AppendWaiter {
   readonly #broker: Broker
   readonly #call: Call
   readonly #messages: readonly SentMessage[]
   readonly #entries: (SendResultEntry & { status: Status })[]
-  #leftCount: number
+  #pendingCount: number
 
   constructor(broker: Broker, call: Call, messages: readonly SentMessage[]) {
     this.#broker = broker
@@ -38,8 +38,8 @@ export class SendResponse implements AppendWaiter {
       offset: 0,
       recallHandle: '',
     }))
-    // Add one for the call of `sent`.
-    this.#leftCount = messages.length + 1
+    // Count one extra, which `sent` counts down, so that no response goes out before all messages are submitted.
+    this.#pendingCount = messages.length + 1
   }
 
   setRecallHandle(index: number, handle: string): void {
@@ -85,8 +85,8 @@ export class SendResponse implements AppendWaiter {
   }
 
   #countDown(count: number): void {
-    this.#leftCount -= count
-    if (this.#leftCount > 0) return
+    this.#pendingCount -= count
+    if (this.#pendingCount > 0) return
     const entries = this.#entries
     this.#call.respond(SendMessageResponse, { status: commonStatus(entries), entries })
   }

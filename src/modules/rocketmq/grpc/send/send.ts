@@ -48,14 +48,14 @@ export class SendCalls {
   readonly #parts: SendCallsParts
   /** Round-robin counter for choosing a queue, by topic. */
   readonly #roundRobinCounts = new WeakMap<Topic, number>()
-  #routedCount = 0
+  #clusterRoundRobin = 0
 
   constructor(parts: SendCallsParts) {
     this.#parts = parts
   }
 
   send({ messages: given }: SendMessageRequest, call: Call, raw: RawRequest): void | Promise<void> {
-    const topic = topicOfAll(given)
+    const topic = commonTopicOf(given)
     const messages: SentMessage[] = []
     const send = { call, raw, topic, messages }
     if (given.length > SINGLE_STEP_MESSAGES_MAX) return this.#sendMany(given, messages, send)
@@ -74,7 +74,7 @@ export class SendCalls {
         yield
       }
     }
-    await this.#inSteps(send, checking())
+    await this.#runSteps(send, checking())
     await this.#storeOrRoute(send)
   }
 
@@ -102,7 +102,7 @@ export class SendCalls {
     const all = [...available, ...unavailable].sort((one, other) =>
       one.brokerName < other.brokerName ? -1 : 1,
     )
-    const queue = chooseQueue(all, group ?? this.#routedCount++)
+    const queue = chooseQueue(all, group ?? this.#clusterRoundRobin++)
     if (!queue)
       throw new MqError(
         'noPermission',
@@ -119,7 +119,7 @@ export class SendCalls {
     else await forward(cluster, { ...queue, topic }, call, raw)
   }
 
-  /** @throws MqError busy */
+  /** Registers a transactional producer, and applies the send quota. @throws MqError busy */
   #admit({ call: { caller }, messages, topic }: ValidatedSend): void {
     const { sessions } = this.#parts
     if (messages.some(isTransactional)) sessions.produces(caller, topic)
@@ -133,7 +133,7 @@ export class SendCalls {
     this.#checkTopic(send)
     const response = new SendResponse(this.#parts.broker, call, messages)
     if (messages.length > SINGLE_STEP_MESSAGES_MAX)
-      return this.#inSteps(send, this.#storing(send, queueId, response))
+      return this.#runSteps(send, this.#storing(send, queueId, response))
     for (let index = 0; index < messages.length; index++)
       if (!this.#storeOne(send, queueId, response, index)) return undefined
     return response.sent()
@@ -166,7 +166,7 @@ export class SendCalls {
     }
     const timerOutMs = sender.diversion?.timerOutMs
     if (timerOutMs === undefined) return true
-    // The handle needs a time within the second in which the message is due.
+    // Add 1 ms, so that the recall handle's time lies within the second in which the message is due.
     const handle = { topic, brokerName: settings.brokerName, deliverMs: timerOutMs + 1, messageId }
     response.setRecallHandle(index, recallHandleText(handle))
     return true
@@ -188,7 +188,7 @@ export class SendCalls {
         )
   }
 
-  #inSteps({ call, raw }: ValidatedSend, steps: Steps): void | Promise<void> {
+  #runSteps({ call, raw }: ValidatedSend, steps: Steps): void | Promise<void> {
     return this.#parts.broker.longRequests.run({ peer: call.caller, body: raw.body }, steps)
   }
 
@@ -206,7 +206,7 @@ export class SendCalls {
  * Returns the topic of a request.
  * @throws Refusal
  */
-export function topicOfAll(messages: readonly Message[]): string {
+export function commonTopicOf(messages: readonly Message[]): string {
   if (messages.length === 0) throw new Refusal(Code.MESSAGE_CORRUPTED, 'the request has no message')
   if (messages.length > MESSAGES_MAX)
     throw new Refusal(
@@ -224,7 +224,7 @@ export function topicOfAll(messages: readonly Message[]): string {
 }
 
 /**
- * @returns the size of its body
+ * Adds a message to the request's list, and returns the size of its body.
  * @throws Refusal
  */
 function addMessage(messages: SentMessage[], message: SentMessage): number {

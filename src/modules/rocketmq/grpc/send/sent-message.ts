@@ -14,11 +14,11 @@ import { quoted, Refusal } from '../status.ts'
 import { SYSTEM_PROPERTIES } from '../system-properties.ts'
 import { type MessageTypeName, typeOf } from './message-types.ts'
 
-/** The four limits from here on are those of RocketMQ's proxy. */
+/** This limit and the next three are the same as in RocketMQ's proxy. */
 const USER_PROPERTIES_MAX = 128
 const USER_PROPERTIES_BYTES_MAX = 16 * 1024
 const MESSAGE_GROUP_BYTES_MAX = 64
-const RECOVERY_SECONDS_MAX = 3600
+const ORPHAN_RECOVERY_S_MAX = 3600
 
 /** Length limit for message id, born host and trace context. Official clients use less than a tenth of it. */
 const LABEL_LENGTH_MAX = 1024
@@ -98,14 +98,14 @@ function addTypeProperties(
     throw new Refusal(Code.BAD_REQUEST, `priority must not be negative, got ${priority}`)
   if (priority !== undefined) properties.set(PRIORITY_PROPERTY, String(priority))
   if (messageType !== MessageType.TRANSACTION) return
-  // Use the topic as the producer group: gRPC producers have none, so any producer of the topic may get the check.
+  // gRPC producers have no group. Use the topic instead, so any of its producers may get the transaction check.
   properties.set(PropertyName.TRAN_MSG, 'true').set(PropertyName.PGROUP, topic)
   const seconds = system.orphanedTransactionRecoveryDuration?.seconds
   if (seconds === undefined) return
-  if (seconds < 0 || seconds > RECOVERY_SECONDS_MAX)
+  if (seconds < 0 || seconds > ORPHAN_RECOVERY_S_MAX)
     throw new Refusal(
       Code.BAD_REQUEST,
-      `orphaned_transaction_recovery_duration must be 0 to ${RECOVERY_SECONDS_MAX} s, got ${seconds} s`,
+      `orphaned_transaction_recovery_duration must be 0 to ${ORPHAN_RECOVERY_S_MAX} s, got ${seconds} s`,
     )
   properties.set(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS, String(seconds))
 }

@@ -21,7 +21,7 @@ import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 /** Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's Long.MAX_VALUE). */
 const OFFSET_INFINITE = 9_223_372_036_854_775_807n
 
-/** Progress of a queue that has never had a message. Computing it would search for the queue's folder each time. */
+/** Constant progress of a queue that has never had a message. Avoids looking up the queue's folder each time. */
 const UNUSED_QUEUE: OffsetWrapper = { brokerOffset: 0, consumerOffset: 0, pullOffset: 0, lastTimestamp: 0 }
 const NO_SPAN = { minTimeStamp: -1, maxTimeStamp: -1, consumeTimeStamp: -1, delayTime: 0 } as const
 
@@ -91,14 +91,14 @@ export class ConsumeProgress {
       await this.#addQueues(offsetTable, slices, known, offsets, known.readQueueNums)
       consumeTps += offsets?.gets.tps(this.#broker.host.clock.monoMs()) ?? 0
     }
-    return { offsetTable: this.#withUnknownSegments(group, offsetTable), consumeTps }
+    return { offsetTable: this.#markMissingOffsets(group, offsetTable), consumeTps }
   }
 
   /**
    * Reports -1 for a segment of a static topic in which the group has no offset. RocketMQ's tools then look
    * at the older segments.
    */
-  #withUnknownSegments(
+  #markMissingOffsets(
     group: string,
     table: Map<MessageQueue, OffsetWrapper>,
   ): Map<MessageQueue, OffsetWrapper> {
@@ -142,7 +142,7 @@ export class ConsumeProgress {
       if (slices.isDue()) await slices.pause()
       if (page.visible && !page.visible.hasTopic(poppedTopicOf(group, topic))) continue
       if (page.bytes > page.bytesMax) return topic
-      const ofTopic = await this.#ofTopic({ group, topic }, page.isOrderOnly, slices)
+      const ofTopic = await this.#topicProgress({ group, topic }, page.isOrderOnly, slices)
       if (!ofTopic) continue
       ofGroup.push(ofTopic)
       page.bytes += ofTopic.offsetTable.size * (QUEUE_BYTES_MIN + settings.brokerName.length + topic.length)
@@ -160,7 +160,7 @@ export class ConsumeProgress {
   }
 
   /** Returns a group's progress in a topic. Undefined if the report on all groups omits this topic. */
-  async #ofTopic(
+  async #topicProgress(
     { group, topic: name }: GroupTopic,
     isOrderOnly: boolean,
     slices: WorkSlices,
@@ -244,7 +244,7 @@ export class ConsumeProgress {
         for (const feature of features) feature.offsetReplaced?.(target, { topic: name, queueId })
         if (after !== before) moves.push({ queueId, before, after })
       })
-      offsetChanges.note({ kind: 'clone', group: target, topic: name, moves })
+      offsetChanges.record({ kind: 'clone', group: target, topic: name, moves })
       yield* forEachInSteps(moves, ({ queueId, after = 0 }) => {
         // The topic may have been deleted since the previous step.
         if (!from.isDeleted) offsets.of(target, name).commit(queueId, after)

@@ -25,7 +25,7 @@ const ENTRIES_MAX = 4096
  * then has fewer entries. Each record counts with its size and the cost of one read.
  */
 const RECORD_BYTES_MAX = 8 * 1024 * 1024
-const READ_BYTES = 32 * 1024
+const READ_COST_BYTES = 32 * 1024
 
 /** The requested entries of a queue. */
 interface RangeRequest {
@@ -59,7 +59,7 @@ export class ConsumeQueueQuery {
       const isBatch = stored?.tagsCode === ANY_TAG
       const entry = this.#entryOfMessage(stored, offset)
       if (!entry) continue
-      if (isBatch || accepts?.matchesRecord || offset < remoteEnd) readBytes += entry.bytes + READ_BYTES
+      if (isBatch || accepts?.matchesRecord || offset < remoteEnd) readBytes += entry.bytes + READ_COST_BYTES
       if ((readBytes > RECORD_BYTES_MAX || steps > STEPS_MAX) && queueData.length > 0) break
       const { bytes, physicalOffset, tagsCode } = entry
       queueData.push({

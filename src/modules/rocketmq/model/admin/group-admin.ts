@@ -31,7 +31,7 @@ export class GroupAdmin {
    * @throws MqError invalidParameter
    */
   *putting(wanted: readonly SubscriptionGroupConfig[]): Steps<PendingChange> {
-    // Apply the attribute changes late, because another admin may change the groups after the check.
+    // Apply the attribute changes only when the edit runs: another admin may change the groups after the check.
     const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
       name: each.groupName,
       next: (present: SubscriptionGroupConfig | undefined) => this.#configOf(each, present),

@@ -6,7 +6,7 @@ import type { GroupQueue } from '../pop/pop-order.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 
-/** Limit on the group's other topics in the result, because the caller searches each of them. */
+/** Maximum number of the group's other topics that a message's progress report lists; the caller searches each. */
 const OTHER_TOPICS_MAX = 32
 
 /** Returns a group's consumption state for one message. Changes nothing. */

@@ -50,7 +50,7 @@ export class OffsetReset {
     for (const [queue, offset] of wanted) {
       if (slices.isDue()) await slices.pause()
       const target = this.#targetOffset(queue, request, offset)
-      // Include a closed queue only if it has messages that the group would consume again.
+      // Include a queue beyond `readQueueNums` only if it has messages that the group would consume again.
       if (queue.queueId < readQueueNums || target < queries.max(queue)) table.set(queue, target)
     }
     this.#requireTopic(known)
@@ -96,7 +96,7 @@ export class OffsetReset {
       if (!isForced && offset >= (this.#currentOffset(group, queue) ?? Number.POSITIVE_INFINITY)) return
       offsets.reset(group, queue.topic, queue.queueId, offset)
       for (const feature of features) feature.offsetReplaced?.(group, queue)
-      // Only the retention scope `topic` still has this offset, so switch the group to that scope.
+      // The offset has expired for this group, but the topic still retains it, so give the group the topic's retention.
       if (offset < queries.min(queue) && offset >= (this.#broker.views.at(queue, 'all')?.start ?? 0))
         claims.assignScope(group, 'topic')
     })
@@ -115,7 +115,7 @@ export class OffsetReset {
       const before = this.#currentOffset(group, queue)
       if (before !== after) moves.push({ queueId: queue.queueId, before, after })
     })
-    this.#broker.offsetChanges.note({ kind: 'reset', group, topic, moves })
+    this.#broker.offsetChanges.record({ kind: 'reset', group, topic, moves })
   }
 
   /**
@@ -135,7 +135,7 @@ export class OffsetReset {
       const after = before === undefined ? undefined : Math.min(before, queries.max({ topic, queueId }))
       return { queueId, before: offsets.find(group, topic)?.get(queueId), after }
     })
-    const noted = offsetChanges.note({ kind: 'undo', group, topic, moves })
+    const noted = offsetChanges.record({ kind: 'undo', group, topic, moves })
     yield* forEachInSteps(moves, ({ queueId, after }) => {
       this.#requireTopic(known)
       if (after === undefined) offsets.forget(group, topic, queueId)
@@ -146,7 +146,7 @@ export class OffsetReset {
     return noted
   }
 
-  /** Returns the ids of the queues to reset. Closed queues count only for server-side resets. */
+  /** Returns the ids of the queues to reset. Queues beyond `readQueueNums` count only for server-side resets. */
   #queueIds({ group, queueId, topic }: ResetRequest): Iterable<number> {
     const { closingQueues, settings, topics } = this.#broker
     const known = topics.require(topic)
@@ -168,8 +168,8 @@ export class OffsetReset {
   }
 
   /**
-   * Returns the part of a queue that the group can read. Reset to before its start, consumers would choose an offset
-   * themselves, and might skip everything. A group that no protocol uses yet gets the widest view.
+   * Returns the part of a queue that the group can read; the widest view if no protocol uses the group yet. A reset
+   * must stay inside it, or consumers would choose an offset themselves, and might skip everything.
    */
   #viewOf(group: string, queue: MessageQueue): QueueView | undefined {
     const { views } = this.#broker

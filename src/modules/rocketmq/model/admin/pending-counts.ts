@@ -10,7 +10,7 @@ import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue
 import { rocketmqModel } from '../rocketmq-model.ts'
 import { pendingLevelsOf } from './pending-delays.ts'
 
-/** Read limits per request for delayed and parked messages, which have no counters. Below the tools' timeout. */
+/** Read limits for counting delayed and parked messages, so that a request ends before admin tools time out. */
 const READS_MAX = 100_000
 const READ_MS_MAX = 1000
 
@@ -22,7 +22,7 @@ export async function countPending(broker: Broker, scope: MarkScope): Promise<Pe
   const search = new PendingRecordScan(broker)
   for (const { queue, next } of await pendingLevelsOf(broker))
     await search.forEachRecord(queue, next, (properties) => {
-      const kind = kindIn(scope, properties)
+      const kind = pendingKindOf(scope, properties)
       if (kind) counts[kind]++
     })
   const { group, topic } = scope
@@ -41,7 +41,10 @@ export async function countPending(broker: Broker, scope: MarkScope): Promise<Pe
 }
 
 /** Classifies a delay-level message for the deletion of `scope`. Undefined if the deletion does not affect it. */
-function kindIn({ group, topic }: MarkScope, properties: PropertyScan): 'delayed' | 'retries' | undefined {
+function pendingKindOf(
+  { group, topic }: MarkScope,
+  properties: PropertyScan,
+): 'delayed' | 'retries' | undefined {
   const destination = properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
   if (group === undefined && destination === topic) return 'delayed'
   const isOfTopic = topic === undefined || properties.optionalText(PropertyName.RETRY_TOPIC) === topic

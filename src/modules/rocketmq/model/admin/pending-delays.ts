@@ -33,7 +33,7 @@ export async function listDelays(
   permit?: ReadPermit,
 ): Promise<PendingList<PendingDelay>> {
   const isWanted = (delay: PendingDelay): boolean => isShown(delay.topic)
-  const levels = await firstOfLevels(broker, isWanted, countMax, permit)
+  const levels = await earliestLevelMessages(broker, isWanted, countMax, permit)
   const counted = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
   const timerCount = Math.min(
     countMax,
@@ -84,7 +84,7 @@ export async function countDelays(
   }
 }
 
-/** Counts pending messages by level. Reads only records before the last deletion; unread ones count as pending. */
+/** Counts pending messages by delay level. Only records older than the last deletion are read, as it may void them. */
 async function countLevels(broker: Broker): Promise<{ entries: DelayCount[]; isPartial: boolean }> {
   const records = new PendingRecords(broker, LIST_READS_MAX)
   const deletedEnd = new DeletionMarks(broker.store).highest()
@@ -104,7 +104,7 @@ async function countLevels(broker: Broker): Promise<{ entries: DelayCount[]; isP
   return { entries, isPartial: records.isBudgetUsedUp }
 }
 
-async function firstOfLevels(
+async function earliestLevelMessages(
   broker: Broker,
   isWanted: (delay: PendingDelay) => boolean,
   countMax: number,

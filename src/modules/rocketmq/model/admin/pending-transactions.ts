@@ -61,7 +61,7 @@ async function search(
   return { halves: oldestOf(halves, countMax), isPartial: searched > SEARCHED_MAX }
 }
 
-/** Returns the oldest half messages. One checked during the search appears twice; the later copy is kept. */
+/** Returns the oldest half messages. If a transaction check has duplicated one, only the later copy is kept. */
 function oldestOf(halves: readonly HalfMessage[], count: number): HalfMessage[] {
   const byOrigin = new Map(halves.map((half) => [half.origin, half]))
   return [...byOrigin.values()].sort((one, other) => one.origin - other.origin).slice(0, count)

@@ -27,7 +27,7 @@ import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 
-/** Topics per page of end offsets. Small enough to respond in time, even if all their queues must be opened. */
+/** Topics per page of the end offset report. Small enough to respond in time, even if all queues must be opened. */
 const END_TOPICS_PER_PAGE = 2000
 
 /** Queues read before yielding. The number is high because a queue's end offset is usually in memory. */
@@ -55,7 +55,7 @@ export class TopicAdmin {
     scope?: ChangeScope,
     stated?: readonly string[],
   ): Steps<PendingChange> {
-    // Apply the changes late, because another admin may change the topics after the check.
+    // Apply the changes only when the edit runs, because another admin may change the topics after the check.
     const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
       name: each.topicName,
       stated,
@@ -161,8 +161,8 @@ export class TopicAdmin {
   }
 
   /**
-   * Deletes the queues of topics that no longer exist, except system topics. Does nothing at a
-   * slave: it can have messages of a topic before the topic itself, and copies deletions anyway.
+   * Deletes the queues of topics that no longer exist, except system topics. Does nothing on a slave, which may
+   * replicate messages before their topic, and gets deletions from its master.
    * @returns names of these topics
    * @throws MqError busy if the broker stops meanwhile
    */
@@ -286,7 +286,7 @@ export class TopicAdmin {
         'invalidParameter',
         'MIXED message type is not supported: enableMixedMessageType is off',
       )
-    // A tool may remove the retention time that it was shown, even if that is not a stored attribute.
+    // Allow removing the retention time, which tools see as an attribute even if it is not stored as one.
     const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
     const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
     const changes = this.#broker.definitions.shared

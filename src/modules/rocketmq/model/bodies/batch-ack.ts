@@ -66,7 +66,7 @@ function* readingAck(fields: JsonFields): Steps<BatchAck> {
     reviveQueueId: fields.optionalInteger('rq') ?? fields.integer('reviveQueueId'),
     popTimeMs: fields.optionalInteger('pt') ?? fields.integer('popTime'),
     invisibleMs: fields.optionalInteger('it') ?? fields.integer('invisibleTime'),
-    offsetDiffs: yield* bitsOf(fields.optionalText('b') ?? fields.text('bitSet')),
+    offsetDiffs: yield* decodingBitSet(fields.optionalText('b') ?? fields.text('bitSet')),
   }
 }
 
@@ -77,7 +77,7 @@ function bitSetOf(bits: readonly number[]): Buffer {
   return bytes
 }
 
-function* bitsOf(base64: string): Steps<number[]> {
+function* decodingBitSet(base64: string): Steps<number[]> {
   const bytes = Buffer.from(base64, 'base64')
   if (bytes.length > BIT_SET_BYTES_MAX)
     throw new MqError(

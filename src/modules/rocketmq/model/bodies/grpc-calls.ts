@@ -6,7 +6,7 @@ import { decodeGrpcRoute, encodeGrpcRoute, type GrpcRoute } from './grpc-route.t
 
 export interface RouteQuery {
   readonly topic: string
-  /** Whether the broker creates a missing topic. */
+  /** Whether the queried broker creates the topic if it does not exist. */
   readonly creates: boolean
 }
 

@@ -16,7 +16,7 @@ import type { MessageReader } from '../../../../store/read/message-reader.ts'
 import { DelayProgress } from './delay-progress.ts'
 import { dueTimesOf, loadDueTimes } from './due-times.ts'
 
-/** Maximum number and bytes of deliveries that are not stored yet. The first delivery is always allowed. */
+/** Limits on delayed messages that are copied but not stored yet: count and bytes. One message is always allowed. */
 const IN_FLIGHT_MAX = 8192
 const IN_FLIGHT_BYTES_MAX = 16 * 1024 * 1024
 
@@ -28,9 +28,8 @@ const TURN_BYTES_MAX = 1024 * 1024
 const RETRY_INTERVAL_MS = 1000
 
 /**
- * After a delivery, messages that are due later wait for this long, so that several are delivered
- * at once. A wake-up per message would cost more than the rest of its delivery. RocketMQ checks
- * every 100 ms.
+ * Minimum pause between timer-driven deliveries, so that due messages are delivered in batches. A wake-up per message
+ * would cost more than the rest of its delivery. RocketMQ checks every 100 ms.
  */
 const DELIVERY_TICK_MS = 12
 
@@ -40,14 +39,14 @@ const DELIVERY_TICK_MS = 12
  */
 const ARRIVAL_TICK_MS = 10
 
-/** Maximum time until the next check, because the clocks do not run at exactly the same speed. */
+/** Longest sleep between checks for due messages, because the timer's clock and the wall clock drift apart. */
 const SLEEP_MS_MAX = 1000
 
 /** Delivers the messages of one delay level in due order, by copying each to its real topic. */
 export class DelayLevelQueue implements AppendWaiter {
   readonly level: number
   readonly #store: MessageStore
-  readonly #marks: DeletionMarks
+  readonly #deletionMarks: DeletionMarks
   readonly #clock: Clock
   readonly #scope: Scope
   readonly #log: Logger
@@ -57,7 +56,7 @@ export class DelayLevelQueue implements AppendWaiter {
   readonly #queue: ConsumeQueue
   readonly #reader: MessageReader
   readonly #onDelivered: (next: number) => void
-  readonly #found = new FoundRecords()
+  readonly #foundRecords = new FoundRecords()
   readonly #properties = new PropertyScan()
   readonly #progress: DelayProgress
   #timer: Timer | undefined
@@ -65,15 +64,15 @@ export class DelayLevelQueue implements AppendWaiter {
   #bytesInFlight: Int32Array | undefined
   #bytesInFlightSum = 0
   /** Monotonic times of the last delivery and of the next one. */
-  #copiedMs = Number.NEGATIVE_INFINITY
-  #dueMs = Number.POSITIVE_INFINITY
+  #lastDeliveryMs = Number.NEGATIVE_INFINITY
+  #nextDeliveryMs = Number.POSITIVE_INFINITY
   /** Milliseconds until the first entry that is not due yet, at the last check; undefined if all are due. */
   #waitMs: number | undefined
   #isLoading = false
   #isBlocked = false
   #willRunAgain = false
   /** Whether the limit of pending copies has been reached. */
-  #isFull = false
+  #isAtInFlightLimit = false
   /** Whether the next read is limited to one record, because the previous read found a damaged record. */
   #readsSingleRecord = false
 
@@ -92,7 +91,7 @@ export class DelayLevelQueue implements AppendWaiter {
   }) {
     this.level = parts.level
     this.#store = parts.store
-    this.#marks = new DeletionMarks(parts.store)
+    this.#deletionMarks = new DeletionMarks(parts.store)
     this.#clock = parts.clock
     this.#scope = parts.scope
     this.#log = parts.log
@@ -120,9 +119,9 @@ export class DelayLevelQueue implements AppendWaiter {
     return next < this.end ? this.#store.entryAudit.entry(this.#queue, next)?.physicalOffset : undefined
   }
 
-  /** Called when messages have arrived in the level's queue. A running timer is for an earlier message, and stays. */
+  /** Called when messages have arrived in this level's queue. Keeps a running timer: it is for an earlier message. */
   arrived(): void {
-    if (this.#timer === undefined || this.#clock.monoMs() >= this.#dueMs) this.run()
+    if (this.#timer === undefined || this.#clock.monoMs() >= this.#nextDeliveryMs) this.run()
   }
 
   /** Copies due messages, then sets a timer for the next ones. */
@@ -148,7 +147,7 @@ export class DelayLevelQueue implements AppendWaiter {
     }
     this.#progress.stored(token)
     this.#onDelivered(this.#progress.delivered)
-    if (this.#isFull && this.#progress.openCount <= IN_FLIGHT_MAX / 2) this.#runAgain()
+    if (this.#isAtInFlightLimit && this.#progress.undeliveredCount <= IN_FLIGHT_MAX / 2) this.#runAgain()
   }
 
   #copyDue(): void {
@@ -156,8 +155,9 @@ export class DelayLevelQueue implements AppendWaiter {
     // Skip entries before `localStart`: their records have expired and cannot be delivered.
     const progress = this.#progress
     if (progress.next < localStart && progress.skipTo(localStart)) this.#onDelivered(localStart)
-    this.#isFull = progress.openCount >= IN_FLIGHT_MAX || this.#bytesInFlightSum >= IN_FLIGHT_BYTES_MAX
-    if (progress.next >= maxOffset || this.#isFull) return
+    this.#isAtInFlightLimit =
+      progress.undeliveredCount >= IN_FLIGHT_MAX || this.#bytesInFlightSum >= IN_FLIGHT_BYTES_MAX
+    if (progress.next >= maxOffset || this.#isAtInFlightLimit) return
     const dueCount = this.#dueCount(maxOffset)
     if (dueCount > 0) this.#copyNext(dueCount)
     else if (this.#waitMs !== undefined) this.#sleep(this.#waitMs)
@@ -177,7 +177,7 @@ export class DelayLevelQueue implements AppendWaiter {
     } else if (status === 'NO_MATCHED_MESSAGE') this.#skip(this.#reader.nextBeginOffset)
   }
 
-  /** Skips entries whose records are missing in the log (`acceptHole`). */
+  /** Skips the queue entries before `end`, because their records are missing from the log. */
   #skip(end: number): void {
     const before = this.#progress.delivered
     while (this.#progress.next < end) this.#progress.skip(this.#progress.next)
@@ -200,14 +200,14 @@ export class DelayLevelQueue implements AppendWaiter {
    * if they are not in memory.
    */
   #dueCount(maxOffset: number): number {
-    const { next, openCount } = this.#progress
+    const { next, undeliveredCount } = this.#progress
     this.#waitMs = undefined
     const times = dueTimesOf(this.#store, this.#queue, next)
     if (!times) {
       this.#load(() => loadDueTimes(this.#store, this.#queue, next))
       return 0
     }
-    const room = Math.min(TURN_COUNT_MAX, IN_FLIGHT_MAX - openCount)
+    const room = Math.min(TURN_COUNT_MAX, IN_FLIGHT_MAX - undeliveredCount)
     const count = Math.min(times.count, maxOffset - next, room)
     const { nextStoreTimestampMs, time } = this.#store
     const delayMs = this.#store.delayLevels.delayMs(this.level)
@@ -216,9 +216,8 @@ export class DelayLevelQueue implements AppendWaiter {
       const dueMs = times.at(due)
       // Compare with the turn's start time, because copies get that store time and must not look early.
       const waitedMs = time.ageMs(dueMs - delayMs, nextStoreTimestampMs)
-      // The message arrived within the millisecond from which its delay counts, so wait one more. An entry due later
-      // than the level's delay allows is due now: it was written with other settings, or before RocketMQ's clock was
-      // set back.
+      // Wait 1 ms longer, because store times are rounded down to the millisecond. An entry due later than the level's
+      // delay allows is due now: it was written with other settings, or before RocketMQ's clock was set back.
       if (waitedMs >= 0 && waitedMs <= delayMs) {
         this.#waitMs = delayMs + 1 - waitedMs
         break
@@ -229,8 +228,8 @@ export class DelayLevelQueue implements AppendWaiter {
   }
 
   #copyFound(dueEnd: number): void {
-    this.#copiedMs = this.#clock.monoMs()
-    const found = this.#found
+    this.#lastDeliveryMs = this.#clock.monoMs()
+    const found = this.#foundRecords
     found.copy(this.#reader.slices, this.#queue, this.#progress.next)
     let kind = found.next()
     for (; kind === 'message'; kind = found.next()) {
@@ -269,7 +268,7 @@ export class DelayLevelQueue implements AppendWaiter {
       this.#skipUndeliverable(record, 'the message has no destination')
       return
     }
-    if (this.#marks.isWaitingObsolete(record.physicalOffset, this.#properties)) {
+    if (this.#deletionMarks.isWaitingObsolete(record.physicalOffset, this.#properties)) {
       if (this.#progress.skip(record.queueOffset)) this.#onDelivered(this.#progress.delivered)
       return
     }
@@ -333,8 +332,8 @@ export class DelayLevelQueue implements AppendWaiter {
 
   #sleep(ms: number): void {
     const monoMs = this.#clock.monoMs()
-    this.#dueMs = Math.max(monoMs + ms, this.#copiedMs + ARRIVAL_TICK_MS)
-    const tickMs = this.#copiedMs + DELIVERY_TICK_MS - monoMs
+    this.#nextDeliveryMs = Math.max(monoMs + ms, this.#lastDeliveryMs + ARRIVAL_TICK_MS)
+    const tickMs = this.#lastDeliveryMs + DELIVERY_TICK_MS - monoMs
     this.#timer = this.#scope.after(Math.min(Math.max(ms, tickMs), SLEEP_MS_MAX), () => this.run())
   }
 }

@@ -139,6 +139,6 @@ describe('DelayProgress', () => {
     progress.copied(1)
     assert.equal(progress.skipTo(5), true)
     progress.stored(0)
-    assert.deepEqual([progress.next, progress.delivered, progress.openCount], [5, 5, 0])
+    assert.deepEqual([progress.next, progress.delivered, progress.undeliveredCount], [5, 5, 0])
   })
 })

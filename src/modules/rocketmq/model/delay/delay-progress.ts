@@ -24,8 +24,8 @@ export class DelayProgress {
     return this.#delivered
   }
 
-  /** Number of entries from the first undelivered one to `next`. */
-  get openCount(): number {
+  /** Number of queue entries from the first undelivered one up to the next one to copy. */
+  get undeliveredCount(): number {
     return this.#next - this.#delivered
   }
 

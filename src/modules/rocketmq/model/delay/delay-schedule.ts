@@ -15,7 +15,7 @@ import {
 } from '../../../../protocol/body/consumer-offsets-body.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../../../../protocol/json/json-fields.ts'
-import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../../protocol/message/record-scan.ts'
 import {
   DATA_VERSION_ZERO,
   type DataVersion,
@@ -188,12 +188,12 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     else if (isAhead) this.#offsets.clear()
     const firstAt = this.#firstScheduledAt(levels)
     if (firstAt === undefined) return
-    const from = countedEnd === undefined ? this.#firstDueAt(levels) : isAhead ? 0 : countedEnd
+    const from = countedEnd === undefined ? this.#uncountedCopiesStart(levels) : isAhead ? 0 : countedEnd
     this.#countCopies(Math.max(from, firstAt))
   }
 
-  /** Returns a log offset that precedes every delivery that a RocketMQ snapshot does not count. */
-  #firstDueAt(levels: readonly number[]): number {
+  /** Returns the log offset from which to search for deliveries that RocketMQ's delayOffset.json does not count. */
+  #uncountedCopiesStart(levels: readonly number[]): number {
     const dueMs = levels.flatMap((level) => {
       const queue = this.#store.queues.existing(SystemTopic.SCHEDULE, level - 1)
       const next = Math.max(this.#offsets.get(level) ?? 0, queue?.localStart ?? 0)
@@ -222,7 +222,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     }
     forEachCopied(this.#store, SystemTopic.SCHEDULE, from, visit, unmarked)
     for (let level = 1; level <= this.#store.delayLevels.levelMax; level++)
-      count += this.#countUnmarked(level, unmarked)
+      count += this.#skipRocketmqCopies(level, unmarked)
     if (count > 0)
       this.#log.info({ count, from }, 'found delayed messages that were delivered since the last snapshot')
   }
@@ -231,7 +231,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
    * Advances a level's offset past the messages that RocketMQ has already delivered.
    * @returns their number
    */
-  #countUnmarked(level: number, copies: UnmarkedCopies): number {
+  #skipRocketmqCopies(level: number, copies: UnmarkedCopies): number {
     const queue = this.#store.queues.existing(SystemTopic.SCHEDULE, level - 1)
     if (!queue || copies.isEmpty) return 0
     const record = new RecordScan()
@@ -239,8 +239,8 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     let next = first
     while (next < queue.maxOffset) {
       const bytes = this.#store.recordOf(queue, next)
-      if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') break
-      if (!copies.take(record)) break
+      if (!bytes || record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes)) !== 'message') break
+      if (!copies.claimCopyOf(record)) break
       next++
     }
     if (next > first) this.#offsets.set(level, next)

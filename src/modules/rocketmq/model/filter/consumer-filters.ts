@@ -40,7 +40,7 @@ const TABLE_LENGTH_MAX = 8_000_000
 const FILTER_OVERHEAD_LENGTH = 400
 
 /** Compiling this many characters of an expression counts as one unit of the per-turn work budget. */
-const STEP_LENGTH = 64
+const CHARS_PER_WORK_UNIT = 64
 
 /** A filter, compiled at its first use. */
 interface FilterEntry {
@@ -64,20 +64,20 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   onChange: (text: string) => void = () => undefined
   readonly #role: Role | undefined
   readonly #clock: Clock
-  readonly #compiling: PacedWork
-  readonly #marking: PacedWork
+  readonly #compileBudget: PacedWork
+  readonly #markingWork: PacedWork
   /** The filters that `unregister` is still marking as unused, by group. A heartbeat cancels the marking. */
   readonly #beingUnregistered = new Map<string, readonly FilterEntry[]>()
   /** The filters by consumer group, then by topic. */
   #groups = new Map<string, Map<string, FilterEntry>>()
-  #length = 0
+  #totalLength = 0
 
   /** @param role the broker's role; a slave learns from its master which filters are in use */
   constructor(clock: Clock, role?: Role) {
     this.#role = role
     this.#clock = clock
-    this.#compiling = new PacedWork(clock)
-    this.#marking = new PacedWork(clock)
+    this.#compileBudget = new PacedWork(clock)
+    this.#markingWork = new PacedWork(clock)
   }
 
   /**
@@ -106,7 +106,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
     if (used.length === 0) return
     this.#beingUnregistered.set(group, used)
     for (const entry of used)
-      this.#marking.run(() => {
+      this.#markingWork.run(() => {
         if (this.#beingUnregistered.get(group) !== used) return
         if (entry === used.at(-1)) this.#beingUnregistered.delete(group)
         if (this.#find(group, entry.data.topic) === entry) this.#markUnused(entry)
@@ -116,7 +116,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   /** Deletes the unused filters of deleted groups and topics, and those that were unused for a day. */
   expire(exist: (group: string, topic: string) => boolean, isConnected: (group: string) => boolean): void {
     const nowMs = this.#clock.nowMs()
-    // A new leader has filters of consumers that never connected to it.
+    // Mark the filters of unconnected groups as unused: a new leader inherits filters of consumers it never saw.
     for (const group of [...this.#groups.keys()]) if (!isConnected(group)) this.unregister(group)
     for (const data of this.all()) {
       if (!isDead(data)) continue
@@ -189,7 +189,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
     )
     return () => {
       this.#groups = loaded.#groups
-      this.#length = loaded.#length
+      this.#totalLength = loaded.#totalLength
     }
   }
 
@@ -218,10 +218,10 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
       this.#put({ ...known.data, clientVersion: subVersion, deadMs: 0 }, known.filter)
       return
     }
-    const fits = this.#length <= TABLE_LENGTH_MAX && subString.length <= EXPRESSION_LENGTH_MAX
+    const fits = this.#totalLength <= TABLE_LENGTH_MAX && subString.length <= EXPRESSION_LENGTH_MAX
     // If this turn's work budget is spent, compile the filter at its first use instead.
-    const filter = fits && !this.#compiling.isSliceUsedUp ? compileOrError(subString) : undefined
-    this.#compiling.count(subString.length / STEP_LENGTH)
+    const filter = fits && !this.#compileBudget.isSliceUsedUp ? compileOrError(subString) : undefined
+    this.#compileBudget.count(subString.length / CHARS_PER_WORK_UNIT)
     if (!fits || filter instanceof MqError) {
       if (known) this.#remove(known.data)
       return
@@ -268,14 +268,14 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
     this.#delete(consumerGroup, topic)
     const entries = this.#groups.get(consumerGroup) ?? new Map<string, FilterEntry>()
     this.#groups.set(consumerGroup, entries.set(topic, { data, filter }))
-    this.#length += lengthOf(data)
+    this.#totalLength += lengthOf(data)
   }
 
   #delete(group: string, topic: string): void {
     const entries = this.#groups.get(group)
     const entry = entries?.get(topic)
     if (!entries || !entry) return
-    this.#length -= lengthOf(entry.data)
+    this.#totalLength -= lengthOf(entry.data)
     entries.delete(topic)
     if (entries.size === 0) this.#groups.delete(group)
   }

@@ -7,7 +7,7 @@ import type { MessageFilter, ReadBudget } from '../../../../store/read/read-requ
 const LIGHT_STEPS_MAX = 500
 
 /** Number of filter evaluation steps that count as one unit of the per-turn work budget. */
-const STEPS_PER_WEIGHT = 500
+const STEPS_PER_WORK_UNIT = 500
 
 /** Cost, in filter steps, of comparing a queue entry's tag. */
 const ENTRY_STEPS = 2
@@ -21,8 +21,8 @@ export class FilterBudget implements ReadBudget {
   readonly #heavyBudget: PacedWork
 
   constructor(clock: Clock) {
-    this.#lightBudget = new PacedWork(clock, STEPS_MAX / STEPS_PER_WEIGHT)
-    this.#heavyBudget = new PacedWork(clock, STEPS_MAX / STEPS_PER_WEIGHT)
+    this.#lightBudget = new PacedWork(clock, STEPS_MAX / STEPS_PER_WORK_UNIT)
+    this.#heavyBudget = new PacedWork(clock, STEPS_MAX / STEPS_PER_WORK_UNIT)
   }
 
   isSpent(filter: MessageFilter | undefined): boolean {
@@ -30,16 +30,16 @@ export class FilterBudget implements ReadBudget {
   }
 
   matches(filter: MessageFilter, source: Buffer, at: number, end: number): boolean {
-    // Charge the budget that admitted the message, even if the filter turns out to be heavy.
+    // Choose the budget (light or heavy) before the evaluation, which may reclassify the filter as heavy.
     const share = this.#budgetOf(filter)
     const isMatch = filter.matchesRecord?.(source, at, end) ?? true
-    share.count((filter.steps ?? 0) / STEPS_PER_WEIGHT)
+    share.count((filter.steps ?? 0) / STEPS_PER_WORK_UNIT)
     return isMatch
   }
 
   /** Charges the budget for queue entries that a read skipped without a match. */
   skipped(entryCount: number): void {
-    this.#lightBudget.count((Math.max(entryCount, 0) * ENTRY_STEPS) / STEPS_PER_WEIGHT)
+    this.#lightBudget.count((Math.max(entryCount, 0) * ENTRY_STEPS) / STEPS_PER_WORK_UNIT)
   }
 
   /** Continues a read as soon as its filter has budget left. `read` must not throw. */

@@ -97,7 +97,7 @@ export class RetryMessageFilter implements RecordFilter {
   }
 }
 
-/** Returns a record's cost in filter steps. It grows with size: properties are scanned, file records verified. */
+/** Returns a record's filtering cost in steps. The cost grows with size, as the record is scanned and verified. */
 function recordSteps(bytes: number): number {
   return RECORD_STEPS + (bytes >> 6)
 }

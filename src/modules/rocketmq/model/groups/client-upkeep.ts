@@ -55,7 +55,7 @@ export class ClientUpkeep implements BrokerFeature {
       })
     }
     clients.onGroupGone = (group) => consumerFilters.unregister(group)
-    // Release all its locks: a client that stops during a rebalance releases only those that it has received.
+    // Release all the client's locks: if it stops during a rebalance, it unlocks only those it knows it was granted.
     clients.onUnregister = (group, clientId) => locks.release(group, clientId)
     locks.onTaken = (group, queue, clientId) => previousHolders.taken(group, queue, clientId)
     locks.onReleased = (group, queue) => previousHolders.released(group, queue)

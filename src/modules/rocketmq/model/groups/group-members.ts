@@ -76,7 +76,7 @@ export class GroupMembers {
       )
     }
     const isChecked =
-      (readersAhead.isExpecting || lateReaders.isExpecting) &&
+      (readersAhead.isChecking || lateReaders.isChecking) &&
       (isConsumer || clients.consumerGroup(group)?.member(connectionId))
     if (isChecked && this.#isCommitAhead(connectionId, group, queue, offset)) return
     queries.commit(group, queue, offset)
@@ -92,7 +92,7 @@ export class GroupMembers {
     const { groups, lateReaders, offsets, readersAhead, store } = this.#parts
     const queue = store.queues.existing(topic, queueId)
     if (!queue || !groups.get(group)) return false
-    if (readersAhead.isExpecting && !readersAhead.mayCommit(connectionId, group, queue, offset)) return true
+    if (readersAhead.isChecking && !readersAhead.mayCommit(connectionId, group, queue, offset)) return true
     return !lateReaders.mayCommit(connectionId, offsets.of(group, topic), queue, offset)
   }
 

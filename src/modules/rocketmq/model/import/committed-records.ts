@@ -13,12 +13,12 @@ import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { liveRecordsOf } from './live-records.ts'
 
 /** The result of one read of committed records. */
-interface CommittedPart {
+interface CommittedReadResult {
   /** The records, in the commit log's format. */
   readonly records: Buffer
   /** First available offset. Messages between the requested offset and this one have expired or are damaged. */
   readonly first: number
-  /** Offset of the next read. Gaps between `first` and this are not losses: consumers get no record there. */
+  /** Offset of the next read. Offsets between `first` and `next` without a record hold no message for consumers. */
   readonly next: number
 }
 
@@ -58,7 +58,7 @@ export class CommittedRecords {
    * Reads the next records of a queue, up to its first open transaction.
    * @throws MqError topicNotExist, noPermission, invalidParameter, busy; the disk's error
    */
-  async read(place: TopicQueue, offset: number, countMax: number): Promise<CommittedPart> {
+  async read(place: TopicQueue, offset: number, countMax: number): Promise<CommittedReadResult> {
     const { ranges } = this.#broker.views
     this.#check(place, offset)
     const view = await this.#readyView(place)
@@ -69,7 +69,7 @@ export class CommittedRecords {
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
       const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
       if (!loading) {
-        const part = this.#withAppendTimes(place, this.#partOf(view, from))
+        const part = this.#withAppendTimes(place, this.#lastReadResult(view, from))
         return { ...part, records: await liveRecordsOf(this.#broker, place.topic, part.records) }
       }
       // Continue at the reader's position, because the read may have skipped damaged records.
@@ -78,8 +78,8 @@ export class CommittedRecords {
     }
   }
 
-  /** Returns the records of the last read, up to the first loss that follows a record. */
-  #partOf(view: QueueView, from: number): CommittedPart {
+  /** Returns the records of the last read. Stops at the first gap of lost records, unless the gap is at the start. */
+  #lastReadResult(view: QueueView, from: number): CommittedReadResult {
     const { ranges } = this.#broker.views
     const found = ranges.buffer.subarray(0, ranges.bytes)
     const isIntact = this.#isSealedIntact(view, from, ranges.next)
@@ -105,8 +105,8 @@ export class CommittedRecords {
     return end <= sealedEnd && !this.#broker.store.segments.damage.overlaps({ topic, queueId, from, end })
   }
 
-  /** Turns earlier LogAppendTime times into born times, because the target gets only the current timestamp type. */
-  #withAppendTimes({ queueId, topic }: TopicQueue, part: CommittedPart): CommittedPart {
+  /** Copies the store time to the born time for records written while the topic still used LogAppendTime. */
+  #withAppendTimes({ queueId, topic }: TopicQueue, part: CommittedReadResult): CommittedReadResult {
     const policy = this.#broker.policies.of(topic)
     if (policy.hasAppendTime || part.first >= (policy.timeSwitches.get(queueId)?.at(-1) ?? 0)) return part
     const records = decodeMessages(part.records).map((message) => {

@@ -16,15 +16,15 @@ import {
   parseImportMark,
 } from '../../../../protocol/message/import-mark.ts'
 import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
-import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../../protocol/message/record-scan.ts'
 import { groupOfTopic, isRetryTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
 /** After this time a request returns a partial result, well before the import command's timeout. */
 const REQUEST_MS_MAX = 1000
 
-/** Number of the target's own (not imported) messages to skip when searching for the next imported one. */
-const LOOK_AHEAD = 100
+/** Maximum number of messages produced directly to the target that a search for the next imported one skips. */
+const LOOK_AHEAD_MESSAGES = 100
 
 /** Whether and from where a message was imported, according to its properties. */
 interface Origin {
@@ -103,7 +103,7 @@ export class ImportSearch {
     const isBlocked =
       queue !== undefined && offset === entry.firstOwn && (await this.#hasConsumedPastOwn(queue, entry))
     const now = offsets.find(group, topic)?.get(queueId) ?? -1
-    // A group that has read the target's own messages still gets the imported messages after them.
+    // Never move the group back. If it has read messages produced at the target, later imported ones still follow.
     if (now > offset) return isBlocked && now < entry.end ? 'blocked' : 'ahead'
     const isConsuming = clients.consumerGroup(group)?.isEmpty === false
     if (now < offset) {
@@ -144,17 +144,17 @@ export class ImportSearch {
       return mark === undefined || mark.queueOffset >= sourceOffset
     }
     const view = this.#broker.views.of(queue)
-    // Check the end before the binary search, because most groups are there.
+    // Try the end of the imported messages before the binary search, because most groups have consumed them all.
     if (importedEnd > view.start && !(await isUnread(importedEnd - 1))) return importedEnd
     return firstIndexAsync(view.start, importedEnd, isUnread)
   }
 
-  /** Whether the group has consumed, at the source, messages that follow the target's first own message. */
+  /** Whether the group has consumed, at the source, messages imported after one produced directly to the target. */
   async #hasConsumedPastOwn(
     queue: ConsumeQueue,
     { end, firstOwn, sourceOffset }: ImportedOffset,
   ): Promise<boolean> {
-    for (let offset = firstOwn; offset < Math.min(end, firstOwn + LOOK_AHEAD); offset++) {
+    for (let offset = firstOwn; offset < Math.min(end, firstOwn + LOOK_AHEAD_MESSAGES); offset++) {
       const { mark } = await this.#originAt(queue, offset)
       if (mark) return mark.queueOffset < sourceOffset
     }
@@ -170,7 +170,8 @@ export class ImportSearch {
   /** Parses a record and returns its import origin. Undefined if there is no record. */
   #originOf(bytes: Buffer | undefined): Origin | undefined {
     const [record, properties] = [this.#record, this.#properties]
-    if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
+    if (!bytes || record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes)) !== 'message')
+      return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     return {
       mark: parseImportMark(properties.optionalText(IMPORTED), record),

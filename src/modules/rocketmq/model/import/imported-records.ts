@@ -22,7 +22,7 @@ interface ImportQueue extends TopicQueue {
   readonly end: number
   /** Offset of the queue's first message that did not come from the import, or `NO_OWN`. */
   readonly firstOwn: number
-  /** Source offset of the first message that the import left out. It may follow some records of the request. */
+  /** Source offset of the first message that the import skipped. May be higher than offsets in this request. */
   readonly firstLeftOut: number | undefined
 }
 
@@ -89,7 +89,7 @@ export class ImportedRecords {
       queueOffset,
       storeTimestampMs: storedMs,
     }: RecordScan): CopyChanges => {
-      // Record only an earlier gap: the next import run finds later gaps itself.
+      // Put a skipped offset into the mark only if it precedes this message; the next import run finds later ones.
       const leftOut = firstLeftOut !== undefined && firstLeftOut < queueOffset ? { firstLeftOut } : {}
       const mark = { brokerName: into.source, queueId: from, queueOffset, storedMs, firstOwn, ...leftOut }
       const text = importMarkText(mark, { topic: topic.name, queueId, queueOffset: queue.nextOffset })
@@ -101,7 +101,7 @@ export class ImportedRecords {
     })
     const end = queue.nextOffset
     const { tooLarge } = await stored
-    // A false match in a message body is harmless: it only causes a needless search.
+    // Search the raw bytes for the property name. A false match in a body only causes a needless lookup later.
     if (records.includes(COPIED_FROM)) sender.onImportedCopies()
     return {
       tooLarge,
@@ -153,7 +153,7 @@ export class ImportedRecords {
   ): Promise<StoreResult> {
     const { copier, store } = this.#broker
     checkRecords(records)
-    const waiter = new AllAppended()
+    const waiter = new ImportAppendWaiter()
     let tooLarge = 0
     for (const run = new ResponseRecordCursor(records); run.next(); ) {
       const changes = changesOf(run.record)
@@ -171,7 +171,7 @@ export class ImportedRecords {
 }
 
 /** Waits until all records of one import request are appended. */
-class AllAppended implements AppendWaiter {
+class ImportAppendWaiter implements AppendWaiter {
   openCount = 0
   #failure: AppendOutcome | undefined
   #onDone: (() => void) | undefined

@@ -20,7 +20,7 @@ export async function liveRecordsOf(
   const marks = new DeletionMarks(store)
   const isWaiting = topic === SystemTopic.TIMER || topic === SystemTopic.SCHEDULE
   if (!isWaiting && (marks.isEmpty || !isRetryTopic(topic))) return records
-  if (!isWaiting) await retryOwners.trace(untracedIn(retryOwners, records))
+  if (!isWaiting) await retryOwners.trace(retriesWithUnknownOwner(retryOwners, records))
   const live: Buffer[] = []
   for (const record of recordsIn(records)) {
     const isDropped = isWaiting ? isDroppedDelay(marks, record) : isDroppedRetry(retryOwners, record)
@@ -29,14 +29,14 @@ export async function liveRecordsOf(
   return Buffer.concat(live)
 }
 
-function untracedIn(owners: RetryOwners, records: Buffer): number[] {
+function retriesWithUnknownOwner(owners: RetryOwners, records: Buffer): number[] {
   const offsets: number[] = []
   for (const record of recordsIn(records))
     if (!owners.knownOwnersOf(record)) offsets.push(record.physicalOffset)
   return offsets
 }
 
-/** Whether to omit a delayed message. A recall is kept, because an earlier import may have copied its timer. */
+/** Whether an import omits a delayed message. Recall records are kept: their timer may be imported already. */
 function isDroppedDelay(marks: DeletionMarks, record: RecordScan): boolean {
   if (isPrivateRecord(record)) return true
   const properties = propertiesOf(record)

@@ -16,7 +16,7 @@ interface Lag {
   readonly position: number
 }
 
-/** Builds the bodies of RocketMQ's lite topic reports. Methods throw as `LightIndex.familyOf` and `boundRulesOf`. */
+/** Builds the bodies of RocketMQ's lite topic reports. Methods throw MqError for an unknown topic or group. */
 export class LiteReports {
   readonly #parts: ConsumeParts
 
@@ -29,7 +29,7 @@ export class LiteReports {
     const parents = topics.configs().filter(isLiteParent)
     return {
       storeType: 'default',
-      // There is no limit on the count, only on memory.
+      // Report -1 (unlimited), because only memory limits the number of light queues.
       maxLmqNum: -1,
       currentLmqNum: this.#queueCount,
       liteSubscriptionCount: subscribers.count,

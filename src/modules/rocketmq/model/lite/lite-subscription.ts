@@ -33,10 +33,10 @@ export interface LiteSubscription {
  */
 export function* readingLiteSubscriptions(body: Buffer): Steps<LiteSubscription[]> {
   const fields = yield* JsonFields.ofBodyInSteps(body, 'lite subscriptions')
-  return yield* fields.largeObjectsInSteps('subscriptionSet', readingOne)
+  return yield* fields.largeObjectsInSteps('subscriptionSet', readingSubscription)
 }
 
-function* readingOne(fields: JsonFields): Steps<LiteSubscription> {
+function* readingSubscription(fields: JsonFields): Steps<LiteSubscription> {
   const start = fields.optionalObject('offsetOption')
   return {
     action: fields.word('action', liteActions),

@@ -24,7 +24,7 @@ export class LiteTopics implements BrokerFeature {
   readonly reports: LiteReports
   readonly #parts: ConsumeParts
   /** Groups deleted while the journal was loading, each with whether its offsets are deleted too. */
-  readonly #deleted = new Map<string, boolean>()
+  readonly #deletedGroups = new Map<string, boolean>()
 
   constructor(given: LiteParts) {
     const polls = new LongPolls(given)
@@ -51,7 +51,7 @@ export class LiteTopics implements BrokerFeature {
   }
 
   groupDeleted(group: string, isOffsetsToo: boolean): void {
-    if (!this.#deleted.get(group)) this.#deleted.set(group, isOffsetsToo)
+    if (!this.#deletedGroups.get(group)) this.#deletedGroups.set(group, isOffsetsToo)
     if (this.#parts.engine.isServing) this.#forgetDeleted()
   }
 
@@ -69,8 +69,8 @@ export class LiteTopics implements BrokerFeature {
   }
 
   #forgetDeleted(): void {
-    for (const [group, isOffsetsToo] of this.#deleted) {
-      this.#deleted.delete(group)
+    for (const [group, isOffsetsToo] of this.#deletedGroups) {
+      this.#deletedGroups.delete(group)
       this.flights.clear(group)
       for (const each of this.#parts.subscribers.all.values())
         if (each.group === group) this.subscriptions.end(group, each.clientId)

@@ -22,7 +22,7 @@ export class OffsetCommitGuard {
   /** Number of rejected commits. */
   refused = 0
   readonly #locks: QueueLocks
-  readonly #previous: PreviousLockHolders
+  readonly #previousHolders: PreviousLockHolders
   readonly #clients: ClientRegistry
   readonly #offsets: ConsumerOffsets
   readonly #clock: Clock
@@ -35,7 +35,7 @@ export class OffsetCommitGuard {
     clock: Clock
   }) {
     this.#locks = parts.locks
-    this.#previous = parts.previousHolders
+    this.#previousHolders = parts.previousHolders
     this.#clients = parts.clients
     this.#offsets = parts.offsets
     this.#clock = parts.clock
@@ -43,21 +43,22 @@ export class OffsetCommitGuard {
 
   /** Whether the client of a connection may commit an offset. Fast for groups without locks. */
   allows(group: string, queue: TopicQueue, connectionId: number, offset: number): boolean {
-    if (!this.#locks.has(group) && !this.#previous.has(group)) return true
+    if (!this.#locks.has(group) && !this.#previousHolders.has(group)) return true
     const nowMs = this.#clock.nowMs()
     const holder = this.#locks.holder(group, queue, nowMs)
-    const holderId = holder?.clientId ?? this.#previous.find(group, queue, nowMs)
+    const holderId = holder?.clientId ?? this.#previousHolders.find(group, queue, nowMs)
     if (holder && holder.connectionId === connectionId) return true
     const member = this.#clients.consumerGroup(group)?.member(connectionId)
-    // Without a holder, both sides are undefined for a non-member, so admin tools may commit.
+    // Allow the lock holder. This also allows a non-member, such as an admin tool, while nobody holds the queue.
     if (member?.clientId === holderId) return true
-    const isMostLikelyAnother = holder !== undefined && (member !== undefined || this.#previous.has(group))
-    if (!isMostLikelyAnother && offset >= this.#committed(group, queue)) return true
+    const isMostLikelyAnother =
+      holder !== undefined && (member !== undefined || this.#previousHolders.has(group))
+    if (!isMostLikelyAnother && offset >= this.#committedOffset(group, queue)) return true
     this.refused++
     return false
   }
 
-  #committed(group: string, { queueId, topic }: TopicQueue): number {
+  #committedOffset(group: string, { queueId, topic }: TopicQueue): number {
     return this.#offsets.find(group, topic)?.get(queueId) ?? 0
   }
 }

@@ -28,7 +28,7 @@ const codec: TableCodec<LockHolder> = {
  * (`OffsetCommitGuard`). The journal contains changes of holders, not renewals.
  */
 export class PreviousLockHolders extends KeyedTable<LockHolder> {
-  /** Lock holders from before the restart, for queues that nobody has locked since. They are in the table too. */
+  /** Lock holders from before the restart, for queues that nobody has locked since. A subset of the stored table. */
   readonly #previous = new Map<string, LockHolder>()
   #previousGroups: ReadonlySet<string> = new Set()
   #untilMs = 0
@@ -84,7 +84,7 @@ export class PreviousLockHolders extends KeyedTable<LockHolder> {
     if (!this.#previous.has(key)) this.delete(key)
   }
 
-  /** Whether the group has previous holders. */
+  /** Whether any queue of the group still has a lock holder from before the restart. */
   has(group: string): boolean {
     return this.#previousGroups.has(group)
   }

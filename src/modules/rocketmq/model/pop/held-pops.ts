@@ -11,7 +11,7 @@ import type { GroupQueue } from './pop-order.ts'
 /** Maximum time that a request may wait for a message. */
 const WAIT_MS_MAX = 60_000
 
-/** At most this many wait keys or requests are woken at once; the rest follow in later turns. */
+/** At most this many waiting pops (or lists of them) are woken at once; the rest follow in later turns. */
 const WOKEN_AT_ONCE = 16
 
 /** A request that found no messages to pop, and waits. */
@@ -24,7 +24,7 @@ export interface WaitingPop {
 /** The group and queue for which a pop waits. Queue id -1 means any queue. */
 export type PopWaitKey = GroupQueue & {
   readonly isOrdered: boolean
-  /** Client-supplied strings, whose memory is counted while the request waits. */
+  /** The request's filter expression. Its length and that of `attemptId` count toward the waiting request's memory. */
   readonly expression?: string | undefined
   readonly attemptId?: string | undefined
 }
@@ -40,7 +40,7 @@ export class HeldPops<Waiting extends WaitingPop> {
   readonly #timer: DeadlineTimer
   /** Requests that are scanning many queues, and whether messages have arrived for each since its scan began. */
   readonly #scans = new Map<Waiting, boolean>()
-  readonly #woken: PacedWork
+  readonly #wakeUpWork: PacedWork
   /** Requests whose time is up, and that await their last attempt. */
   readonly #timedOut = new Set<Waiting>()
   #isStopped = false
@@ -54,7 +54,7 @@ export class HeldPops<Waiting extends WaitingPop> {
       this.#scans.set(waiting, true)
       return true
     }
-    this.#woken = new PacedWork(clock)
+    this.#wakeUpWork = new PacedWork(clock)
     this.#timer = new DeadlineTimer(clock, this.#expire)
   }
 
@@ -117,7 +117,7 @@ export class HeldPops<Waiting extends WaitingPop> {
     const keys = this.#hold.keysOf(queue)
     for (const key of keys) {
       if (keys.length <= WOKEN_AT_ONCE) this.#wake(key)
-      else this.#woken.run(() => this.#wake(key))
+      else this.#wakeUpWork.run(() => this.#wake(key))
     }
   }
 
@@ -158,14 +158,14 @@ export class HeldPops<Waiting extends WaitingPop> {
       const held = this.#hold.next(key)
       if (!held || (!held.waiting.peer.isClosed && !this.#resume(held.waiting))) return
     }
-    this.#woken.count(WOKEN_AT_ONCE)
-    this.#woken.run(() => this.#wake(key))
+    this.#wakeUpWork.count(WOKEN_AT_ONCE)
+    this.#wakeUpWork.run(() => this.#wake(key))
   }
 
   readonly #expire = (): number | undefined => {
     for (const { waiting } of this.#hold.takeTimedOut(this.#clock.monoMs())) {
       this.#timedOut.add(waiting)
-      this.#woken.run(() => {
+      this.#wakeUpWork.run(() => {
         if (this.#timedOut.delete(waiting) && !waiting.peer.isClosed) this.#resume(waiting)
       })
     }

@@ -81,12 +81,12 @@ interface MessagePopperParts {
 /** Checks pops and reads messages for them, as RocketMQ's PopMessageProcessor does. */
 export class MessagePopper {
   readonly #parts: MessagePopperParts
-  readonly #places: PopQueueSelector
+  readonly #queueSelector: PopQueueSelector
   readonly #record = new RecordScan()
 
   constructor(parts: MessagePopperParts) {
     this.#parts = parts
-    this.#places = new PopQueueSelector(parts)
+    this.#queueSelector = new PopQueueSelector(parts)
   }
 
   /**
@@ -148,7 +148,7 @@ export class MessagePopper {
 
   /** Returns an empty result, which `take` fills. */
   resultFor(pop: ValidatedPop): PopResult {
-    return new PopResult(this.#parts.clock.nowMs(), this.#places.ofPop(pop))
+    return new PopResult(this.#parts.clock.nowMs(), this.#queueSelector.ofPop(pop))
   }
 
   /**
@@ -160,7 +160,7 @@ export class MessagePopper {
    * @throws MqError badRecord if the log is damaged and no messages were found before
    */
   take(pop: ValidatedPop, result: PopResult): void {
-    const slices = this.#places.slicesFor(result)
+    const slices = this.#queueSelector.slicesFor(result)
     do {
       const place = result.nextQueue()
       if (!place) break
@@ -180,10 +180,10 @@ export class MessagePopper {
   }
 
   #endSlice(pop: ValidatedPop, result: PopResult): void {
-    // Do not yield now: another pop could record later messages of these queues first, which breaks `LostPops`.
+    // End the pop instead of yielding, or another pop could log later messages first; recovery needs them in order.
     if (result.checkPoints.length > 0 && result.isUnfinished) {
       result.skipRemainingQueues()
-      // Report a remainder, because the unread queues may have messages for a waiting pop.
+      // Report at least one remaining message, so that a waiting pop is woken for the queues that were not read.
       result.restCount ||= 1
     }
     if (!result.isLoading && !result.isUnfinished) pop.chance = undefined
@@ -195,7 +195,7 @@ export class MessagePopper {
 
   /** Returns an empty result for `hasMessages` or `peek`, which take no messages. */
   startQuery(query: PopQuery): PopResult {
-    return new PopResult(this.#parts.clock.nowMs(), this.#places.ofQuery(query))
+    return new PopResult(this.#parts.clock.nowMs(), this.#queueSelector.ofQuery(query))
   }
 
   /**
@@ -205,7 +205,7 @@ export class MessagePopper {
   hasMessages({ request }: PopQuery, result: PopResult): boolean {
     const { inFlight, offsets, order, store, unread, views } = this.#parts
     const { attemptId, group, isOrdered } = request
-    const slices = this.#places.slicesFor(result)
+    const slices = this.#queueSelector.slicesFor(result)
     do {
       const place = result.nextQueue()
       if (!place) return false
@@ -226,7 +226,7 @@ export class MessagePopper {
    */
   peek(request: Pick<PopRequest, 'group' | 'countMax'>, result: PopResult, permit?: ReadPermit): void {
     const { inFlight, offsets, store, views } = this.#parts
-    const slices = this.#places.slicesFor(result)
+    const slices = this.#queueSelector.slicesFor(result)
     do {
       const place = result.nextQueue()
       if (!place) return
@@ -267,8 +267,8 @@ export class MessagePopper {
     const start = this.#startOffset(popQueue, view, request)
     unread.dropIfEmpty(groupOffsets, view)
     const ordered = { group: request.group, topic: topic.name, queueId }
-    // Messages of a blocked queue are not counted in `restCount`: they would wake pops for nothing.
-    // The check uses the pop time of the response, so that this is never before the queue was free.
+    // Skip a queue that an ordered pop blocks, and leave it out of `restCount`, which would wake pops for nothing.
+    // Check at the response's pop time, so that this time is never before the queue became free.
     if (request.isOrdered && order.isBlocked(ordered, request.attemptId, result.popTimeMs)) return
     const isTooMuch = this.#holdsTooMany(inFlight.heldCount(groupOffsets, queueId))
     const isFull = result.count >= request.countMax || result.bytes >= RESPONSE_BYTES_MAX
@@ -312,21 +312,21 @@ export class MessagePopper {
         popQueue.moveTo(int64At(buffer, at + 20))
         return reader.count === 1 ? status : this.#read(pop, popQueue, view, reader.count >> 1)
       }
-      if (!this.#skip(pop, popQueue, status, queueOffset)) return status
+      if (!this.#advancePastSkipped(pop, popQueue, status, queueOffset)) return status
     }
   }
 
   /** Moves the position past what the last read has skipped. Returns whether to read again. */
-  #skip(pop: ValidatedPop, popQueue: PopQueue, status: ReadStatus, from: number): boolean {
+  #advancePastSkipped(pop: ValidatedPop, popQueue: PopQueue, status: ReadStatus, from: number): boolean {
     const { nextBeginOffset } = this.#parts.store.reader
     if (nextBeginOffset === from) return false
     const isElsewhere = SKIP_STATUSES.includes(status)
     if (isElsewhere || status === 'loading') popQueue.moveTo(nextBeginOffset)
-    return isElsewhere && !(status === 'NO_MATCHED_MESSAGE' && this.#isSpentAfter(pop, from))
+    return isElsewhere && !(status === 'NO_MATCHED_MESSAGE' && this.#chargeFilterBudget(pop, from))
   }
 
   /** Charges the filter budget for the entries that the last read skipped. Returns whether the filter must pause. */
-  #isSpentAfter({ filter }: ValidatedPop, from: number): boolean {
+  #chargeFilterBudget({ filter }: ValidatedPop, from: number): boolean {
     const { filterBudget, store } = this.#parts
     filterBudget.skipped(store.reader.nextBeginOffset - from)
     return filterBudget.isSpent(filter)
@@ -417,7 +417,7 @@ export class MessagePopper {
     const shown = isRetry && !enableRetryTopicV2 ? aliasOf(popQueue) : popQueue
     // Rewrite the messages before registering them, because rewriting may fail.
     if (isRetry && (!popResponseReturnActualRetryTopic || shown.topic !== topic))
-      this.#rewrite(pop, { shown, startOffset, startIndex: found.startIndex }, result)
+      this.#rewriteRetries(pop, { shown, startOffset, startIndex: found.startIndex }, result)
     // Store the offset first, or a crash could bring earlier messages back with a delivery count of 0.
     if (isOrdered) offsets.journalCommitNow(popQueue.offsets, queueId)
     const consumedCounts = isOrdered
@@ -466,7 +466,7 @@ export class MessagePopper {
   }
 
   /** Rewrites messages of a retry topic to carry their original topic's name and their receipt handle. */
-  #rewrite(
+  #rewriteRetries(
     pop: ValidatedPop,
     place: { shown: TopicQueue; startOffset: number; startIndex: number },
     result: PopResult,

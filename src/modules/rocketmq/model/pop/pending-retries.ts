@@ -16,7 +16,7 @@ import type { InFlight } from './check-points/in-flight.ts'
 import type { GroupQueue, PopOrder } from './pop-order.ts'
 
 /** Maximum number of records that one count examines. */
-const COUNTED_MAX = 100_000
+const EXAMINED_RECORDS_MAX = 100_000
 
 const READ_LIMITS = { countMax: 256, bytesMax: 256 * 1024 }
 
@@ -73,8 +73,8 @@ export class PendingRetries {
   }
 
   /**
-   * Releases the popped messages of a group (in one topic), and skips to the end of its retry topics. Its deletion mark
-   * must already exist, because the revive log keeps the check points.
+   * Releases a group's popped messages (in one topic), and skips to the end of its retry topics. Store the deletion
+   * mark first, or a restart would restore the messages from the revive log.
    */
   drop({ group, topic }: RetryOwner): void {
     const { offsets, store } = this.#parts
@@ -118,7 +118,7 @@ export class PendingRetries {
     for (const view of this.#viewsOf(name)) {
       let queueOffset = this.#positionOf(group, view)
       while (queueOffset < view.end) {
-        tally.isPartial ||= tally.lookedCount >= COUNTED_MAX || view.isRemote(queueOffset)
+        tally.isPartial ||= tally.lookedCount >= EXAMINED_RECORDS_MAX || view.isRemote(queueOffset)
         if (tally.isPartial) return
         const status = readRetries(retryOwners, group, view, { ...READ_LIMITS, queueOffset, filter }, reader)
         if (status !== 'loading' && reader.nextBeginOffset <= queueOffset) break

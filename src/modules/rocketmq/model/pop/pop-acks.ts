@@ -170,7 +170,7 @@ export class PopAcks {
       return
     }
     const point = this.#checkPointOf(message)
-    // The result can be negative if the clock was set back since the pop.
+    // Express the deadline relative to the pop time. The result can be negative if the clock was set back since.
     const invisibleMs = visibleMs - popTimeMs
     if (!point) return
     const renewed = this.#change(

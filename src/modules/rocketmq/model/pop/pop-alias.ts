@@ -5,15 +5,15 @@ import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 const ALIAS_QUEUE_ID_MIN = 1_000_000_000
 
 /**
- * Presents a queue of `%RETRY%group+topic` as a queue of `%RETRY%group_topic`. Older Java clients mistake origin `2`
- * for the topic itself, and would acknowledge its messages. The queue id tells the two topics' handles apart.
+ * Presents a queue of `%RETRY%group+topic` (V2) as one of `%RETRY%group_topic`, with a special queue id. Older Java
+ * clients misread V2 receipt handles, and would acknowledge messages of the original topic instead.
  */
 export function aliasOf({ queueId, topic }: TopicQueue): TopicQueue {
   if (!isPopRetryTopicV2(topic)) return { topic, queueId }
   return { topic: topic.replace('+', '_'), queueId: queueId + ALIAS_QUEUE_ID_MIN }
 }
 
-/** Reverses `aliasOf`. */
+/** Maps an aliased retry queue (queue id from `ALIAS_QUEUE_ID_MIN` on) back to the real V2 retry topic and queue. */
 export function withoutAlias<Place extends TopicQueue & { readonly group: string }>(place: Place): Place {
   const { group, queueId, topic } = place
   if (queueId < ALIAS_QUEUE_ID_MIN) return place

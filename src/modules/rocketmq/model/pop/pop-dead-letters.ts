@@ -5,7 +5,7 @@ import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners
 import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import type { QueueViews } from '../../../../broker/topics/view/queue-views.ts'
 import { ORDER_REVIVE_QUEUE_ID } from '../../../../protocol/message/pop-handle.ts'
-import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../../protocol/message/record-scan.ts'
 import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
@@ -61,7 +61,7 @@ export class PopDeadLetters {
   }
 
   #recordOf({ queueId, queueOffset, topic }: HeldMessage, bytes: Buffer | undefined): RecordScan {
-    if (bytes && this.#record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) === 'message')
+    if (bytes && this.#record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes)) === 'message')
       return this.#record
     throw new MqError('noMessage', `topic ${topic} no longer has message ${queueOffset} of queue ${queueId}`)
   }

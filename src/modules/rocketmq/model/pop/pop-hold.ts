@@ -23,7 +23,7 @@ export interface PopHoldLimits {
   readonly maxPopPollingSize: number
 }
 
-/** Precision of deadlines. */
+/** Granularity of the timeouts of waiting pops. */
 const POP_HOLD_TICK_MS = 50
 
 /** The waiting pops with the same key. They wait for the same sources, and are served in order. */

@@ -27,7 +27,7 @@ export interface OrderedTake {
   readonly attemptId: string | undefined
 }
 
-/** Entries are deleted if the group has not popped for a day. */
+/** A queue's ordered pop state is deleted if the group has not popped from the queue for a day. */
 const IDLE_MS_MAX = 24 * 3_600_000
 
 /**
@@ -102,7 +102,7 @@ export class PopOrder implements MetadataTable {
   take(queue: GroupQueue, taken: OrderedTake, nowMs: number): ReadonlyMap<number, number> {
     const before = this.#find(queue)
     const isRepeated = before?.attemptId !== undefined && before.attemptId === taken.attemptId
-    const consumedCounts = isRepeated ? before.consumedCounts : countsAfter(before, taken.queueOffsets)
+    const consumedCounts = isRepeated ? before.consumedCounts : nextDeliveryCounts(before, taken.queueOffsets)
     this.#set(queue, {
       ...taken,
       visibleMs: new Map(),
@@ -139,12 +139,12 @@ export class PopOrder implements MetadataTable {
 
   /** Called when the wall clock has jumped. Preserves the remaining invisible times. */
   clockSet(byMs: number): void {
-    this.#shift(() => byMs)
+    this.#shiftTimes(() => byMs)
   }
 
   /** Called at startup. Treats a pop with a future time as made now, because the clock was set back since. */
   limitTo(nowMs: number): void {
-    this.#shift(({ lastConsumeMs }) => Math.min(0, nowMs - lastConsumeMs))
+    this.#shiftTimes(({ lastConsumeMs }) => Math.min(0, nowMs - lastConsumeMs))
   }
 
   /** Called when the group starts at another offset. Releases all messages of the queue. */
@@ -185,7 +185,7 @@ export class PopOrder implements MetadataTable {
     return consumerOrderTableJson([...this.#table])
   }
 
-  #shift(shiftOf: (info: OrderInfo) => number): void {
+  #shiftTimes(shiftOf: (info: OrderInfo) => number): void {
     for (const [key, queues] of this.#table) {
       for (const [queueId, info] of queues) {
         const byMs = shiftOf(info)
@@ -205,7 +205,7 @@ export class PopOrder implements MetadataTable {
   /** @returns whether the queue had an entry */
   #delete(queue: GroupQueue): boolean {
     if (!this.#find(queue)) return false
-    const queues = this.#writable(keyOf(queue))
+    const queues = this.#copyOnWrite(keyOf(queue))
     queues.delete(queue.queueId)
     if (queues.size === 0) this.#table.delete(keyOf(queue))
     return true
@@ -217,10 +217,10 @@ export class PopOrder implements MetadataTable {
   }
 
   #put(queue: GroupQueue, info: OrderInfo): void {
-    this.#writable(keyOf(queue)).set(queue.queueId, info)
+    this.#copyOnWrite(keyOf(queue)).set(queue.queueId, info)
   }
 
-  #writable(key: string): Map<number, OrderInfo> {
+  #copyOnWrite(key: string): Map<number, OrderInfo> {
     const known = this.#table.get(key)
     if (known && this.#unshared.has(known)) return known
     const queues = new Map(known)
@@ -239,7 +239,10 @@ function isAcked(info: OrderInfo, index: number): boolean {
 }
 
 /** Returns the delivery counts for a new pop: one more for each message that the previous pop also took. */
-function countsAfter(before: OrderInfo | undefined, queueOffsets: readonly number[]): Map<number, number> {
+function nextDeliveryCounts(
+  before: OrderInfo | undefined,
+  queueOffsets: readonly number[],
+): Map<number, number> {
   const counts = new Map<number, number>()
   for (const offset of queueOffsets) {
     if (before?.queueOffsets.includes(offset))

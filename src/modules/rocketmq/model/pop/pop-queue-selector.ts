@@ -75,7 +75,7 @@ export class PopQueueSelector {
   #queuesIn({ request, topic }: PopQuery, first: number, isPop: boolean): QueueToRead[] {
     if (request.queueId >= 0) return [{ topic, queueId: request.queueId }]
     const { role, unread } = this.#parts
-    // A slave cannot track which queues are unread, because its queues also change in other ways.
+    // Only a master tracks unread queues, because replication changes a slave's queues and offsets untracked.
     const isWatched = topic.readQueueNums > UNTRACKED_QUEUES_MAX && !role.isSlave
     const queueIds = isWatched ? unread.of(request.group, topic, isPop) : undefined
     const length = queueIds?.length ?? topic.readQueueNums

@@ -15,7 +15,7 @@ export interface PopRequest {
   readonly invisibleMs: number
   /** Whether a group without an offset starts at the end of the queue. */
   readonly isFromEnd: boolean
-  /** Whether `isFromEnd` means the exact end. RocketMQ starts at the newest message, or a young queue's first. */
+  /** Whether to start at the exact end. RocketMQ's "from end" starts at the newest message, or a new queue's first. */
   readonly isEndExact?: boolean
   readonly isOrdered: boolean
   /** An id chosen by the client, which is the same for a pop and its retries. */
@@ -34,7 +34,7 @@ export interface ValidatedPop {
   readonly topic: Topic
   readonly filter: MessageFilter | undefined
   readonly permit: ReadPermit | undefined
-  /** Random number that decides the queue order. Kept during a load, which another order would waste. */
+  /** Random number that decides the queue order. Kept during a disk load, so the retry reads the loaded queue. */
   chance: number | undefined
 }
 

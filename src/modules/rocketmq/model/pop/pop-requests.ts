@@ -113,22 +113,22 @@ export class PopRequests implements BrokerFeature {
     this.#held.connectionClosed(connectionId)
   }
 
-  /** Rejects all waiting and all later pops, for the reasons given at `Pulls.drain`. */
+  /** Rejects all waiting and later pops as busy at shutdown, so that clients do not retry on a closing connection. */
   drain(): void {
     this.#isStopped = true
     for (const { waiter } of this.#held.stop()) waiter.failed(shuttingDown())
   }
 
-  /** Like `#attempt` for a pop that has waited, but passes errors to its waiter. */
+  /** Retries a pop that has waited, and passes errors to its waiter. Returns whether the next pop may find messages. */
   #resume(waiting: PendingPop): boolean {
     if (this.#isOutdated(waiting)) {
-      this.#missed(waiting, 'late')
+      this.#onNoMessages(waiting, 'late')
       return true
     }
     try {
       return this.#attempt(waiting)
     } catch (error) {
-      this.#failed(waiting, error)
+      this.#failPop(waiting, error)
       return false
     }
   }
@@ -182,7 +182,7 @@ export class PopRequests implements BrokerFeature {
     if (result.awaitsRemote) this.#extendDeadline(waiting)
     if (result.isLoading) void this.#load(waiting)
     else if (result.isCutShort) this.#continueSearch(waiting)
-    else this.#missed(waiting, this.#held.hold(pop.request, this.#sourcesOf(waiting), waiting))
+    else this.#onNoMessages(waiting, this.#held.hold(pop.request, this.#sourcesOf(waiting), waiting))
     return false
   }
 
@@ -200,7 +200,7 @@ export class PopRequests implements BrokerFeature {
 
   #take(waiting: PendingPop, begun?: PopResult): PopResult {
     const { pops } = this.#parts
-    return pops.pop(waiting.pop, (found, isStored) => this.#found(waiting, found, isStored), begun)
+    return pops.pop(waiting.pop, (found, isStored) => this.#onPopRecorded(waiting, found, isStored), begun)
   }
 
   #sourcesOf({ pop }: PendingPop): readonly ArrivalSource[] {
@@ -232,10 +232,10 @@ export class PopRequests implements BrokerFeature {
         this.#held.leave(pop.request, waiting)
         this.#continueSearch(waiting)
       } else if (outcome === 'woken') this.#resume(waiting)
-      else this.#missed(waiting, outcome)
+      else this.#onNoMessages(waiting, outcome)
     } catch (error) {
       peer.onWaitEnd()
-      this.#failed(waiting, error)
+      this.#failPop(waiting, error)
     }
   }
 
@@ -245,7 +245,7 @@ export class PopRequests implements BrokerFeature {
     const { peer, pop, waiter } = waiting
     waiting.searchUntilMs ??= Math.max(waiting.deadlineMs, clock.monoMs() + SEARCH_MS_MIN)
     if (clock.monoMs() >= waiting.searchUntilMs) {
-      this.#missed(waiting, 'late')
+      this.#onNoMessages(waiting, 'late')
       return
     }
     peer.onWaitStart()
@@ -257,7 +257,7 @@ export class PopRequests implements BrokerFeature {
     })
   }
 
-  #found({ peer, pop, waiter }: PendingPop, result: PopResult, isStored: boolean): void {
+  #onPopRecorded({ peer, pop, waiter }: PendingPop, result: PopResult, isStored: boolean): void {
     peer.onWaitEnd()
     const { counters, store } = this.#parts
     if (!isStored) {
@@ -272,7 +272,7 @@ export class PopRequests implements BrokerFeature {
     if (result.restCount > 0 && !this.#isStopped) this.#held.wake(pop.request)
   }
 
-  #missed({ waiter }: PendingPop, outcome: HoldOutcome): void {
+  #onNoMessages({ waiter }: PendingPop, outcome: HoldOutcome): void {
     if (outcome === 'held') return
     const { clock, counters } = this.#parts
     counters.pullsMissed++
@@ -288,13 +288,13 @@ export class PopRequests implements BrokerFeature {
       if (this.#isStopped) waiting.waiter.failed(shuttingDown())
       else if (!peer.isClosed) this.#attempt(waiting)
     } catch (error) {
-      this.#failed(waiting, error)
+      this.#failPop(waiting, error)
     } finally {
       peer.onWaitEnd()
     }
   }
 
-  #failed({ waiter }: PendingPop, error: unknown): void {
+  #failPop({ waiter }: PendingPop, error: unknown): void {
     const isRefusal = error instanceof MqError && error.kind === 'noPermission'
     waiter.failed(isRefusal ? error : readFailure(this.#parts.log, error))
   }

@@ -29,7 +29,7 @@ import type { FilterSelection } from '../filter/filter-selection.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
 import { DurableTrims } from './check-points/durable-trims.ts'
-import { ForeignCheckPoints } from './check-points/foreign-check-points.ts'
+import { RocketmqCheckPoints } from './check-points/foreign-check-points.ts'
 import { DUE_TICK_MS, InFlight } from './check-points/in-flight.ts'
 import { PopRecovery } from './check-points/pop-recovery.ts'
 import { Redelivery } from './check-points/redelivery.ts'
@@ -104,19 +104,19 @@ export class PopService implements BrokerFeature {
   readonly #reviveLog: ReviveLog
   readonly #unlogged: UnloggedPops
   readonly #redelivery: Redelivery
-  readonly #foreignCheckPoints: ForeignCheckPoints
+  readonly #rocketmqCheckPoints: RocketmqCheckPoints
   /** Times at which queues blocked by an ordered pop can be popped again, by queue name. */
   readonly #unblockTimes = new DeadlineBuckets<string>(DUE_TICK_MS)
   readonly #orderedQueues = new Map<string, GroupQueue>()
   readonly #beingRewritten = new Set<PopCheckPoint>()
   readonly #trims = new DurableTrims()
   #tick = 0
-  readonly #cleaning: StepRunner
+  readonly #cleanupRunner: StepRunner
   #timer: Timer | undefined
 
   constructor(parts: PopServiceParts) {
     this.#parts = parts
-    this.#cleaning = parts.scope.runner()
+    this.#cleanupRunner = parts.scope.runner()
     const { addWork, settings, store, storeHost } = parts
     const { brokerClusterName, brokerName } = settings
     this.#reviveLog = new ReviveLog({ store, storeHost, brokerName, brokerClusterName, addWork })
@@ -132,7 +132,7 @@ export class PopService implements BrokerFeature {
       ...shared,
       unlogged,
       onFree: (queue) => this.#notifyUnblocked(queue),
-      onChanged: (queue) => this.#changed(queue),
+      onChanged: (queue) => this.#onDeadlinesChanged(queue),
     })
     this.deadLetters = new PopDeadLetters({ ...parts, acks: this.acks })
     this.retries = new PendingRetries({
@@ -140,7 +140,7 @@ export class PopService implements BrokerFeature {
       ...shared,
       onFree: (queue) => this.#notifyUnblocked(queue),
     })
-    this.#foreignCheckPoints = new ForeignCheckPoints({
+    this.#rocketmqCheckPoints = new RocketmqCheckPoints({
       ...parts,
       ...shared,
       onImported: () => this.#scheduleTick(),
@@ -165,7 +165,7 @@ export class PopService implements BrokerFeature {
     new PopRecovery({ ...this.#parts, inFlight: this.#inFlight, reviveLog: this.#reviveLog }).run(
       from === undefined ? 0 : from + 1,
     )
-    this.#foreignCheckPoints.start()
+    this.#rocketmqCheckPoints.start()
     this.order.limitTo(this.#parts.clock.nowMs())
     for (const [key, queues] of this.order.table) {
       const at = key.indexOf('@')
@@ -211,7 +211,7 @@ export class PopService implements BrokerFeature {
     const onStored = (isStored: boolean): void => done(result, isStored)
     if (pop.request.isOrdered)
       for (const { queueId, topic } of result.queues)
-        this.#changed(withoutAlias({ group: pop.request.group, topic, queueId }))
+        this.#onDeadlinesChanged(withoutAlias({ group: pop.request.group, topic, queueId }))
     if (pop.request.isOrdered || this.#unlogged.take(result.checkPoints))
       addWork(() => metadata.whenFlushed(onStored, true))
     else this.#record(result.checkPoints, onStored)
@@ -253,7 +253,7 @@ export class PopService implements BrokerFeature {
       isStored &&= reviveOffset !== undefined
       waiting--
       if (waiting > 0) return
-      // Wait for the offset too: a restart ignores check points that it has not passed (`InFlight.restore`).
+      // Also wait until the group's offset is flushed, because a restart ignores check points at or above that offset.
       if (isStored) this.#parts.metadata.whenFlushed(done, true)
       else {
         // The client gets no messages, so redeliver those of the stored check points at once.
@@ -276,7 +276,7 @@ export class PopService implements BrokerFeature {
     for (const callback of this.#freeListeners) callback(queue)
   }
 
-  #changed(queue?: GroupQueue): void {
+  #onDeadlinesChanged(queue?: GroupQueue): void {
     if (queue) this.#watchOrderedQueue(queue)
     this.#scheduleTick()
   }
@@ -297,10 +297,10 @@ export class PopService implements BrokerFeature {
   #scheduleTick(): void {
     const isIdle = this.#inFlight.isEmpty && this.#unlogged.isEmpty && this.#unblockTimes.count === 0
     if (this.#timer || (isIdle && !this.#trims.isWaiting)) return
-    this.#timer = this.#parts.scope.after(DUE_TICK_MS, this.#run)
+    this.#timer = this.#parts.scope.after(DUE_TICK_MS, this.#onTick)
   }
 
-  readonly #run = (): void => {
+  readonly #onTick = (): void => {
     this.#timer = undefined
     this.#tick++
     const nowMs = this.#parts.clock.nowMs()
@@ -323,12 +323,12 @@ export class PopService implements BrokerFeature {
     this.#inFlight.forgetDeleted()
     const { copyRule, confirmedEnd, log } = store
     const reviveEnd = queue.maxOffset
-    // A record whose confirmation timed out settles its messages, although it is not in the queue yet.
+    // Use the log's end if a revive record is still unconfirmed: it settles messages, but is not in its queue yet.
     const lastRecordAt = queue.nextOffset > reviveEnd ? log.end - 1 : queue.lastRecordAt
     const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
-    // A strict master waits for its slaves without a time limit, because it accepts no more records meanwhile.
+    // Never trim ahead of the slaves if reads wait for them: such a master accepts no more records meanwhile.
     const durableEnd = copyRule?.holdsReads ? 0 : Math.min(log.durableEnd, confirmedEnd)
-    // Unlike `replicaEnds`, this includes absent slaves. A Raft group commits offsets and records in order anyway.
+    // Get the log offset that all slaves have, including disconnected ones. A Raft group needs no such wait.
     const copiedEnd = copyRule?.isRevocable ? undefined : copyRule?.sortableEnd?.(false)
     const present = { lastRecordAt, neededFrom, reviveEnd, monoMs: clock.monoMs() }
     const due = this.#trims.next(present, durableEnd, copiedEnd ?? log.end)
@@ -400,7 +400,7 @@ export class PopService implements BrokerFeature {
     this.#inFlight.forgetDeleted()
     const isThere = ({ group, queueId, topic }: GroupQueue): boolean =>
       groups.get(group) !== undefined && queueId < (topics.get(topic)?.readQueueNums ?? 0)
-    this.#cleaning.begin(this.order.clean(isThere, clock.nowMs()), (error) =>
+    this.#cleanupRunner.begin(this.order.clean(isThere, clock.nowMs()), (error) =>
       log.warn({ error: messageOf(error) }, 'could not free the order of deleted queues'),
     )
   }

@@ -41,7 +41,7 @@ export function redriveDiversion({
         'messageIllegal',
         `group ${group} consumes lite topics, so it reads no retry topic. Use --target origin`,
       )
-    // Require an offset: the sender is authorized only for this group, and the name could be another group's topic.
+    // Require the group to have an offset in the original topic, or the sender could write to another group's retries.
     if (!offsets.find(group, origin)) return undefined
     if (!hasPopped(group, origin) && scan.find(PropertyName.FIRST_POP_TIME) < 0) return undefined
     const name = retryOwners.topicForNewRetry(group, origin)

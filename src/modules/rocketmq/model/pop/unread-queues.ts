@@ -23,10 +23,10 @@ interface UnreadState {
  */
 export class UnreadQueues {
   readonly #offsets: ConsumerOffsets
-  readonly #watches = new WeakMap<GroupTopicState, UnreadState>()
+  readonly #unreadByGroup = new WeakMap<GroupTopicState, UnreadState>()
   readonly #groupsByTopic = new WeakMap<ArrivalSource, Set<GroupTopicState>>()
 
-  /** Must be created before the waiting pops listen to `arrivals`, so that it is updated before they wake. */
+  /** Create this before the waiting pops subscribe to `arrivals`, so that the unread queues are updated first. */
   constructor({ arrivals, offsets }: { readonly arrivals: Arrivals; readonly offsets: ConsumerOffsets }) {
     this.#offsets = offsets
     arrivals.listen((queue) => this.#arrived(queue))
@@ -38,7 +38,7 @@ export class UnreadQueues {
    */
   of(group: string, topic: Topic, isPop: boolean): Uint32Array {
     const offsets = this.#offsets.of(group, topic.name)
-    const known = this.#watches.get(offsets)
+    const known = this.#unreadByGroup.get(offsets)
     const isValid =
       known?.source === topic.queues &&
       known.queueCount === topic.readQueueNums &&
@@ -54,7 +54,7 @@ export class UnreadQueues {
   /** Called for each queue that a request has read. Drops the queue if it has nothing to pop. */
   dropIfEmpty(offsets: GroupTopicState, view: QueueView): void {
     const { queue } = view
-    const watch = offsets.changedQueues && this.#watches.get(offsets)
+    const watch = offsets.changedQueues && this.#unreadByGroup.get(offsets)
     if (!watch || watch.source !== queue.ofTopic) return
     const { queueId } = queue
     const committed = offsets.get(queueId)
@@ -70,7 +70,7 @@ export class UnreadQueues {
    * @returns false if the pop must read the queue as usual
    */
   skipUnused(offsets: GroupTopicState, { queues }: Topic, queueId: number): boolean {
-    const watch = offsets.changedQueues && this.#watches.get(offsets)
+    const watch = offsets.changedQueues && this.#unreadByGroup.get(offsets)
     if (watch?.source !== queues || (offsets.get(queueId) ?? 0) !== 0) return false
     if (this.#offsets.hasReset(offsets.group, offsets.topic, queueId)) return false
     offsets.commit(queueId, 0)
@@ -82,7 +82,7 @@ export class UnreadQueues {
     const queueIds = new Set<number>()
     for (let queueId = 0; queueId < queueCount; queueId++) queueIds.add(queueId)
     const watch = { source, queueCount, queueIds, lacksOffsets: false }
-    this.#watches.set(offsets, watch)
+    this.#unreadByGroup.set(offsets, watch)
     offsets.changedQueues = queueIds
     const groups = this.#groupsByTopic.get(source) ?? new Set<GroupTopicState>()
     if (!this.#groupsByTopic.has(source)) source.waiterCount++

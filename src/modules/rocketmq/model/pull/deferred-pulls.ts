@@ -46,21 +46,21 @@ export class DeferredPulls {
 
   /** Resumes the pulls that are ready before their time is up. */
   release(isReady: (pull: DeferredPull) => boolean): void {
-    for (const pull of this.#take(isReady)) pull.resume()
+    for (const pull of this.#removeMatching(isReady)) pull.resume()
   }
 
   /** Drops the pulls of a connection. */
   forget(connectionId: number): void {
     if (this.#countByConnection.has(connectionId))
-      this.#take((pull) => pull.request.connectionId === connectionId)
+      this.#removeMatching((pull) => pull.request.connectionId === connectionId)
   }
 
   stop(): void {
     this.#timer.cancel()
-    for (const pull of this.#take(() => true)) pull.refuse()
+    for (const pull of this.#removeMatching(() => true)) pull.refuse()
   }
 
-  #take(isMeant: (pull: DeferredPull) => boolean): DeferredPull[] {
+  #removeMatching(isMeant: (pull: DeferredPull) => boolean): DeferredPull[] {
     const pulls = [...this.#dueMs.keys()].filter(isMeant)
     for (const pull of pulls) this.#remove(pull)
     return pulls

@@ -27,7 +27,7 @@ export function rememberSubscription(
   offsets.implicitSubscription = isSame
     ? known
     : { expressionType, subString: expression, subVersion: BigInt(clock.nowMs()) }
-  offsets.filters.note(offsets.implicitSubscription, offsets.offsets)
+  offsets.filters.recordFilter(offsets.implicitSubscription, offsets.offsets)
 }
 
 /** Returns a group's subscription to a topic, from heartbeats or else from its pulls and pops. */

@@ -190,14 +190,14 @@ export class MessagePuller {
       : this.#filters.ofRequest(request.expressionType, request.subscription)
     const queue = this.#store.queues.queue(topic.queues, queueId)
     const offsets = this.#offsets.forClientRequest(group, request.topic)
-    if (declared) offsets.filters.note(declared, offsets.offsets)
+    if (declared) offsets.filters.recordFilter(declared, offsets.offsets)
     else {
       const { expressionType, subscription } = request
       rememberSubscription(offsets, { expressionType, expression: subscription }, this.#clock)
     }
     offsets.recordPull(queueId, request.queueOffset)
     offsets.activity.recordPull(queueId, request.connectionId, request.queueOffset)
-    if (this.#lateReaders.isExpecting)
+    if (this.#lateReaders.isChecking)
       this.#lateReaders.checkPull(request.connectionId, offsets, queue, request.queueOffset)
     this.#commit(request, queue, offsets)
     return {
@@ -233,7 +233,7 @@ export class MessagePuller {
   #readAsMaster(pull: ValidatedPull): PullStatus {
     const { offsets, queue, request } = pull
     const readers = this.#readersAhead
-    if (!readers.isExpecting) return this.#read(pull)
+    if (!readers.isChecking) return this.#read(pull)
     if (readers.check(offsets, pull.view, request)) return this.#keepOffset(pull)
     const status = this.#read(pull)
     if (status !== 'OFFSET_RESET') this.#lateReaders.markChecked(request.connectionId, offsets, queue)
@@ -265,7 +265,7 @@ export class MessagePuller {
     pull.copies?.endAtStop(reader)
     if (status !== 'FOUND') {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
-      if (isOutside && !this.#role.isSlave) this.#outOfRange(pull)
+      if (isOutside && !this.#role.isSlave) this.#reportOutOfRange(pull)
       if (status === 'NO_MATCHED_MESSAGE')
         pull.offsets.activity.recordRejected(request.queueId, request.queueOffset, reader.nextBeginOffset)
       return status
@@ -319,7 +319,7 @@ export class MessagePuller {
    * Counts and logs a pull outside the queue. The response contains the queue's limits; the
    * committed offset is not changed.
    */
-  #outOfRange({ offsets, queue, queueOffset, request, view }: ValidatedPull): void {
+  #reportOutOfRange({ offsets, queue, queueOffset, request, view }: ValidatedPull): void {
     offsets.outOfRangeCount++
     const { group, queueId, topic } = request
     this.#log.info(

@@ -25,13 +25,13 @@ const HELD_PER_CONNECTION_AND_QUEUE_MAX = 64
 
 /** Memory of a waiting pull, and of each filter character. Longer filters are charged to their connection. */
 const PULL_BYTES = 1024
-const CHARACTER_BYTES = 16
-const COUNTED_LENGTH_MAX = 1024
+const FILTER_CHAR_BYTES = 16
+const COUNTED_FILTER_CHARS_MAX = 1024
 
 /** The last quarter of the memory is reserved for connections with fewer waiting pulls than this. */
 const RESERVE_PULLS_MAX = 256
 
-/** Precision of deadlines. */
+/** Granularity of the timeouts of waiting pulls. */
 const HOLD_TICK_MS = 50
 
 /**
@@ -45,8 +45,8 @@ export class PullHold<Waiting> {
   readonly #byConnection = new Map<number, LinkedList<HeldPullEntry<Waiting>>>()
   /** The waiting pulls by the timer tick in which they time out. */
   readonly #byTick = new Map<number, LinkedList<HeldPullEntry<Waiting>>>()
-  /** Queues whose last pull was released. Most get the next pull at once, so only `takeTimedOut` removes them. */
-  readonly #emptied: PullsOfQueue<Waiting>[] = []
+  /** Queues without waiting pulls, to be cleaned up later. Cleanup is deferred, as most get a new pull at once. */
+  readonly #emptiedQueues: PullsOfQueue<Waiting>[] = []
   readonly #bytesMax: number
   #bytes = 0
 
@@ -61,7 +61,7 @@ export class PullHold<Waiting> {
 
   /** @returns false if too many pulls wait, of this connection or in total; the pull must then be completed at once */
   hold(pull: HeldPull<Waiting>): boolean {
-    const ofConnection = chainOf(this.#byConnection, pull.connectionId)
+    const ofConnection = listFor(this.#byConnection, pull.connectionId)
     if (ofConnection.size >= HELD_PER_CONNECTION_MAX) return false
     const bytes = this.#bytes + bytesOf(pull)
     if (bytes > this.#bytesMax * (ofConnection.size < RESERVE_PULLS_MAX ? 1 : 0.75)) return false
@@ -75,7 +75,7 @@ export class PullHold<Waiting> {
     const entry = new HeldPullEntry(pull, ofQueue)
     ofQueue.chain.add(entry.inQueue)
     ofConnection.add(entry.inConnection)
-    chainOf(this.#byTick, tickOf(pull.deadlineMs)).add(entry.inTick)
+    listFor(this.#byTick, tickOf(pull.deadlineMs)).add(entry.inTick)
     this.#bytes = bytes
     return true
   }
@@ -99,7 +99,7 @@ export class PullHold<Waiting> {
     for (const each of [...this.#byTick.keys()].filter((key) => key <= tick).sort((a, b) => a - b))
       this.#release(this.#byTick.get(each), due)
     for (const [each, { size }] of this.#byTick) if (size === 0) this.#byTick.delete(each)
-    for (const ofQueue of this.#emptied.splice(0)) {
+    for (const ofQueue of this.#emptiedQueues.splice(0)) {
       ofQueue.isListed = false
       if (ofQueue.chain.size === 0) this.#byQueue.delete(ofQueue.queue)
     }
@@ -137,7 +137,7 @@ export class PullHold<Waiting> {
 
   #markEmptied(ofQueue: PullsOfQueue<Waiting>): void {
     ofQueue.queue.waiterCount--
-    if (!ofQueue.isListed) this.#emptied.push(ofQueue)
+    if (!ofQueue.isListed) this.#emptiedQueues.push(ofQueue)
     ofQueue.isListed = true
   }
 }
@@ -160,7 +160,7 @@ class HeldPullEntry<Waiting> {
 class PullsOfQueue<Waiting> {
   readonly queue: ConsumeQueue
   readonly chain = new LinkedList<HeldPullEntry<Waiting>>()
-  /** Whether this queue is in `PullHold.#emptied`. */
+  /** Whether this queue is in the list of queues without waiting pulls, which await cleanup. */
   isListed = false
   /** Pulls per connection. Counted only while the queue has so many that a connection could reach its limit. */
   #countByConnection: Map<number, number> | undefined
@@ -195,7 +195,7 @@ class PullsOfQueue<Waiting> {
 }
 
 function bytesOf({ filterLength = 0 }: HeldPull<unknown>): number {
-  return PULL_BYTES + CHARACTER_BYTES * Math.min(filterLength, COUNTED_LENGTH_MAX)
+  return PULL_BYTES + FILTER_CHAR_BYTES * Math.min(filterLength, COUNTED_FILTER_CHARS_MAX)
 }
 
 /** Returns the first tick at or after the deadline. */
@@ -203,7 +203,7 @@ function tickOf(deadlineMs: number): number {
   return Math.ceil(deadlineMs / HOLD_TICK_MS)
 }
 
-function chainOf<Value>(chains: Map<number, LinkedList<Value>>, key: number): LinkedList<Value> {
+function listFor<Value>(chains: Map<number, LinkedList<Value>>, key: number): LinkedList<Value> {
   let chain = chains.get(key)
   if (!chain) {
     chain = new LinkedList()

@@ -56,7 +56,7 @@ export interface PullResult {
   /** The messages as consecutive records, in RocketMQ's commit log format. */
   readonly slices: {
     readonly bytes: number
-    /** @returns the end of the copied bytes */
+    /** Copies the records to `target`, and returns the position after them. */
     copyTo(target: Buffer, at: number): number
   }
 }
@@ -77,7 +77,7 @@ export interface PullWaiter {
 interface PendingPull {
   readonly waiter: PullWaiter
   readonly pull: ValidatedPull
-  /** Set once a hidden retry is rescheduled. The client must get the new offset in time, or the retry is doubled. */
+  /** Set once this pull has rescheduled a retry that its client may not see. A pull does that at most once. */
   readonly hasPostponed?: true
 }
 
@@ -113,7 +113,7 @@ export class Pulls implements BrokerFeature {
   readonly #awaitingHeartbeat: DeferredPulls
   /** Pulls of old (cold) messages that exceed their group's limit. */
   readonly #throttledColdPulls: DeferredPulls
-  readonly #woken: PacedWork
+  readonly #wakeUpWork: PacedWork
   #isReleasing = false
   #isStopped = false
 
@@ -123,7 +123,7 @@ export class Pulls implements BrokerFeature {
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
     this.#awaitingHeartbeat = new DeferredPulls(parts.clock, HEARTBEAT_WAIT_MS)
     this.#throttledColdPulls = new DeferredPulls(parts.clock, COLD_WAIT_MS)
-    this.#woken = new PacedWork(parts.clock)
+    this.#wakeUpWork = new PacedWork(parts.clock)
     parts.arrivals.listen((queue) => this.#wake(this.#hold.arrived(queue), true))
   }
 
@@ -137,7 +137,7 @@ export class Pulls implements BrokerFeature {
     try {
       this.#begin(request, waitMs, waiter)
     } catch (error) {
-      if (waitMs <= 0 || !isAboutSubscription(error) || !this.#awaitsHeartbeat(request, waitMs, waiter))
+      if (waitMs <= 0 || !isSubscriptionError(error) || !this.#awaitsHeartbeat(request, waitMs, waiter))
         throw error
     }
   }
@@ -189,7 +189,7 @@ export class Pulls implements BrokerFeature {
    * they wait here and get one message.
    * @throws MqError busy
    */
-  #slowDown(request: PullRequest, waiter: PullWaiter): void {
+  #throttleColdRead(request: PullRequest, waiter: PullWaiter): void {
     const { clients, puller } = this.#parts
     const isPush = clients.consumerGroup(request.group)?.consumeType === 'CONSUME_PASSIVELY'
     const pullOne = (later: PullRequest): void =>
@@ -205,7 +205,7 @@ export class Pulls implements BrokerFeature {
     const { clock, puller, settings } = this.#parts
     const pull = puller.begin(request)
     if (settings.cold.coldDataFlowControlEnable && this.#exceedsColdLimit(pull)) {
-      this.#slowDown(request, waiter)
+      this.#throttleColdRead(request, waiter)
       return
     }
     if (waitMs <= 0) {
@@ -254,7 +254,7 @@ export class Pulls implements BrokerFeature {
   #wake(pulls: readonly HeldPull<PendingPull>[], mayWait: boolean): void {
     for (const { waiting, deadlineMs } of pulls) {
       if (pulls.length <= WOKEN_AT_ONCE) this.#attempt(waiting, mayWait ? deadlineMs : undefined)
-      else this.#woken.run(this.#resumeTask(waiting, mayWait ? deadlineMs : undefined))
+      else this.#wakeUpWork.run(this.#resumeTask(waiting, mayWait ? deadlineMs : undefined))
     }
   }
 
@@ -285,7 +285,7 @@ export class Pulls implements BrokerFeature {
   #attempt(waiting: PendingPull, deadlineMs: number | undefined): void {
     const { waiter, pull } = waiting
     if (waiter.peer.isClosed || (waiter.peer.room?.isTight && this.#waitsForRoom(waiting, deadlineMs))) return
-    if ((waiter.permit || pull.topic.isSystem) && !this.#admits(waiting, waiter.permit)) return
+    if ((waiter.permit || pull.topic.isSystem) && !this.#applyPermissions(waiting, waiter.permit)) return
     const { filterBudget, puller, store } = this.#parts
     const { reader } = store
     let status = puller.read(pull)
@@ -305,7 +305,7 @@ export class Pulls implements BrokerFeature {
       return
     }
     const stop = status === 'NO_MATCHED_MESSAGE' ? pull.copies?.stop : undefined
-    if (stop && !waiting.hasPostponed) void this.#postpone(waiting, stop)
+    if (stop && !waiting.hasPostponed) void this.#postponeHiddenRetry(waiting, stop)
     else this.#holdOrRespond(waiting, status, deadlineMs)
   }
 
@@ -321,7 +321,7 @@ export class Pulls implements BrokerFeature {
   }
 
   /** Applies the client's current permissions to the next read. Returns false if the pull is refused. */
-  #admits({ pull, waiter }: PendingPull, permit: ReadPermit | undefined): boolean {
+  #applyPermissions({ pull, waiter }: PendingPull, permit: ReadPermit | undefined): boolean {
     const { filter: next, request } = pull
     const refusal = permit?.consumeRefusal(request)
     if (refusal) {
@@ -333,7 +333,10 @@ export class Pulls implements BrokerFeature {
     return true
   }
 
-  async #postpone({ pull, waiter }: PendingPull, stop: NonNullable<CopyFilter['stop']>): Promise<void> {
+  async #postponeHiddenRetry(
+    { pull, waiter }: PendingPull,
+    stop: NonNullable<CopyFilter['stop']>,
+  ): Promise<void> {
     waiter.peer.onWaitStart()
     try {
       await postponeDeniedRetry(this.#parts, pull.request, stop.physicalOffset)
@@ -347,8 +350,8 @@ export class Pulls implements BrokerFeature {
   }
 
   /**
-   * Whether a pull keeps reading after finding no match. With a filter that reads each message, it returns the offset
-   * reached instead, unless it made no progress: a client that times out would start over.
+   * Whether a pull keeps reading after finding no match. A pull whose filter reads each message instead responds as
+   * soon as it has advanced, because a client that times out would start again from its old offset.
    */
   #keepsReading(
     { copies, filter: own, queueOffset }: ValidatedPull,
@@ -428,7 +431,7 @@ export class Pulls implements BrokerFeature {
   }
 }
 
-function isAboutSubscription(error: unknown): boolean {
+function isSubscriptionError(error: unknown): boolean {
   return (
     error instanceof MqError &&
     (error.kind === 'subscriptionNotExist' || error.kind === 'subscriptionNotLatest')

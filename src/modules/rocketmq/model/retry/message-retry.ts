@@ -85,7 +85,7 @@ export class MessageRetry {
   readonly #store: MessageStore
   readonly #groups: SubscriptionGroupTable
   readonly #topics: TopicTable
-  readonly #owners: RetryOwners
+  readonly #retryOwners: RetryOwners
   readonly #clients: ClientRegistry
   readonly #locks: QueueLocks
   readonly #copier: MessageCopier
@@ -113,7 +113,7 @@ export class MessageRetry {
     this.#store = parts.store
     this.#groups = parts.groups
     this.#topics = parts.topics
-    this.#owners = parts.retryOwners
+    this.#retryOwners = parts.retryOwners
     this.#clients = parts.clients
     this.#locks = parts.locks
     this.#copier = parts.copier
@@ -166,12 +166,12 @@ export class MessageRetry {
     // Refuse internal messages such as half messages, which consumers never receive.
     if (!stored || isForbiddenToSend(stored.topic) || this.#topics.isLocked(stored.topic)) return 'notFound'
     const record = this.#scanned(bytes, given.physicalOffset)
-    if (this.#owners.isGone(record, given.group)) return 'ignored'
-    if (isRetryTopic(stored.topic) && !this.#owners.knownOwnersOf(record)) {
-      await this.#owners.trace([record.physicalOffset])
+    if (this.#retryOwners.isGone(record, given.group)) return 'ignored'
+    if (isRetryTopic(stored.topic) && !this.#retryOwners.knownOwnersOf(record)) {
+      await this.#retryOwners.trace([record.physicalOffset])
       return this.sendBack(given)
     }
-    const message = { ...stored, originalTopic: originalTopicOf(this.#owners, record, given.group) }
+    const message = { ...stored, originalTopic: originalTopicOf(this.#retryOwners, record, given.group) }
     const { delayLevel, reconsumeTimesMax = group.retryMaxTimes } = given
     const decision = decideRetry({ reconsumeTimes: message.reconsumeTimes, reconsumeTimesMax, delayLevel })
     const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
@@ -201,7 +201,9 @@ export class MessageRetry {
     }
     keepOffsetId(this.#store, properties)
     const group = groupOfTopic(topic.name) ?? ''
-    const cause = isRedriven(message, properties) ? undefined : this.#causeOf(message, properties, group)
+    const cause = isRedriven(message, properties)
+      ? undefined
+      : this.#deadLetterCauseOf(message, properties, group)
     if (!cause) {
       this.#topics.useName(topic.name)
       properties.set([[PropertyName.TERN_RETRY_GROUP, group], DETACHED_PROPERTY], EARLIER_FAILURE_PROPERTIES)
@@ -229,7 +231,7 @@ export class MessageRetry {
   }
 
   /** Returns why a message that a client sends to a retry topic becomes a dead letter. Undefined if it does not. */
-  #causeOf(
+  #deadLetterCauseOf(
     message: IncomingMessage,
     { end, scan }: StoredProperties,
     group: string,
@@ -292,7 +294,7 @@ export class MessageRetry {
         ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
         ...originalIdProperties(message),
         ...this.#popMarkOf(message, group),
-        // A level left from an earlier delay must not delay the dead letter.
+        // Reset the delay level, so that a level left from an earlier retry does not delay the dead letter.
         [PropertyName.DELAY, '0'],
         ...deadLetterOriginProperties({
           topic: message.originalTopic,
@@ -302,7 +304,7 @@ export class MessageRetry {
     }
   }
 
-  /** Returns the property that marks a dead letter as popped. After a restart, a redrive has no other evidence. */
+  /** Returns the property that marks a dead letter as popped, so that a redrive can choose the pop retry topic. */
   #popMarkOf({ originalTopic, properties }: FailedMessage, group: string): [string, string][] {
     const wasPopped = this.#offsets.find(group, originalTopic)?.activity.wasPopped
     if (!wasPopped || this.#clients.consumerGroup(group)?.hasPullers) return []
@@ -333,7 +335,7 @@ export class MessageRetry {
   }
 }
 
-/** Returns the reason properties of a client's dead letter. A reason without `GIVEN_CAUSE` is an outdated one. */
+/** Returns the reason properties for a client's dead letter. Uses the client's reason only if it names a cause too. */
 function sentReasonOf({ scan }: StoredProperties, cause: DeadLetterCause): [string, string][] {
   const given = consumerCauseOf(scan.optionalText(GIVEN_CAUSE))
   return given ? reasonProperties(given, scan.optionalText(DLQ_REASON)) : reasonProperties(cause)

@@ -21,7 +21,7 @@ export class BatchCheck {
   count = 0
   readonly #sender: MessageSender
   readonly #message: IncomingMessage
-  readonly #walk: BatchCursor
+  readonly #cursor: BatchCursor
   readonly #bytes: number
   readonly #addedBytes: number
   readonly #addedCount: number
@@ -32,7 +32,7 @@ export class BatchCheck {
     const { properties } = sender
     this.#sender = sender
     this.#message = message
-    this.#walk = walk
+    this.#cursor = walk
     this.#bytes = end - at
     this.#addedBytes = properties.end + properties.ownBytes + 2
     this.#addedCount = properties.shared.count + 1
@@ -45,7 +45,7 @@ export class BatchCheck {
   get bytesMax(): number {
     const { count } = this
     const payloadBytes = this.#bytes + count * this.#addedBytes
-    return this.#sender.batchBytesMax(this.#message.topic as Topic, count, payloadBytes)
+    return this.#sender.estimateBatchBytes(this.#message.topic as Topic, count, payloadBytes)
   }
 
   /**
@@ -55,7 +55,7 @@ export class BatchCheck {
    */
   next(countMax: number): boolean {
     const sender = this.#sender
-    const walk = this.#walk
+    const walk = this.#cursor
     const { body } = this.#message
     for (let left = countMax; left > 0; left--) {
       if (!walk.next()) return this.#end()

@@ -17,14 +17,14 @@ export class BatchSender {
   readonly #parts: LargeBatchParts
   readonly #settings: BrokerSettings
   readonly #sender: MessageSender
-  readonly #large: LargeBatches
-  readonly #walk = new BatchCursor()
+  readonly #largeBatches: LargeBatches
+  readonly #cursor = new BatchCursor()
 
   constructor(parts: LargeBatchParts & { settings: BrokerSettings }) {
     this.#parts = parts
     this.#settings = parts.settings
     this.#sender = parts.sender
-    this.#large = new LargeBatches(parts)
+    this.#largeBatches = new LargeBatches(parts)
   }
 
   /**
@@ -42,17 +42,17 @@ export class BatchSender {
   ): Promise<void> | undefined {
     const sender = this.#sender
     this.#checkWhole(message, end - at)
-    const check = new BatchCheck(sender, message, this.#walk, at, end)
+    const check = new BatchCheck(sender, message, this.#cursor, at, end)
     if (!check.next(SMALL_BATCH_COUNT_MAX + 1)) {
       // A batch with deduplication keys cannot be split over turns: keys are checked and claimed in the append's turn.
       const hasKeys = sender.dedup !== undefined && message.body.subarray(at, end).includes(DEDUP_KEY)
-      if (!hasKeys) return this.#large.send(message, at, end, waiter)
+      if (!hasKeys) return this.#largeBatches.send(message, at, end, waiter)
       check.next(Number.POSITIVE_INFINITY)
     }
     const inner = InnerBatch.of(this.#parts, message, at, end)
     if (inner?.next(Number.POSITIVE_INFINITY) && inner.append(waiter)) return undefined
     sender.beginBatch(message, check.count, check.bytesMax)
-    this.#walk.begin(message.body, at, end)
+    this.#cursor.begin(message.body, at, end)
     this.#append(message, check.count, waiter)
     return undefined
   }
@@ -77,7 +77,7 @@ export class BatchSender {
     const isKeyed = sender.dedup !== undefined
     const keyed = waiter && isKeyed ? new DedupBatchWaiter(waiter, uniqueKey, count) : undefined
     const whole = waiter && !isKeyed ? new LastMessageWaiter(waiter, uniqueKey) : undefined
-    const walk = this.#walk
+    const walk = this.#cursor
     for (let index = 0; walk.next(); index++) {
       message.flag = walk.flag
       message.bodyAt = walk.bodyAt

@@ -46,7 +46,7 @@ export class DedupBatchWaiter implements AppendWaiter {
   readonly #waiter: BatchWaiter
   readonly #uniqueKey: string | undefined
   readonly #physicalOffsets: number[]
-  #left: number
+  #pendingCount: number
   #outcome: AppendOutcome = 'stored'
   #queueId = 0
   #queueOffset = 0
@@ -54,7 +54,7 @@ export class DedupBatchWaiter implements AppendWaiter {
   constructor(waiter: BatchWaiter, uniqueKey: string | undefined, count: number) {
     this.#waiter = waiter
     this.#uniqueKey = uniqueKey
-    this.#left = count
+    this.#pendingCount = count
     this.#physicalOffsets = new Array<number>(count).fill(-1)
   }
 
@@ -71,7 +71,7 @@ export class DedupBatchWaiter implements AppendWaiter {
       this.#queueOffset = queueOffset
     }
     if (outcome === 'notWritable' || this.#outcome === 'stored') this.#outcome = outcome
-    if (--this.#left > 0) return
+    if (--this.#pendingCount > 0) return
     this.#waiter.batchAppended({
       outcome: this.#outcome,
       queueId: this.#queueId,

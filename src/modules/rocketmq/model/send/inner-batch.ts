@@ -26,10 +26,10 @@ export class InnerBatch {
   readonly #parts: InnerBatchParts
   readonly #message: IncomingMessage
   readonly #draft = new MessageDraft()
-  readonly #walk = new BatchCursor()
+  readonly #cursor = new BatchCursor()
   #count = 0
-  /** Whether one record is possible: not if a message's properties must change, or it has a deduplication key. */
-  #isPossible: boolean
+  /** Whether the batch fits in one record: no message needs changed properties or has a deduplication key. */
+  #canBeOneRecord: boolean
 
   /** @returns undefined if the topic stores single messages */
   static of(
@@ -46,8 +46,8 @@ export class InnerBatch {
     const draft = this.#draft
     this.#parts = parts
     this.#message = message
-    this.#isPossible = !entries.includes(DEDUP_KEY)
-    this.#walk.begin(entries)
+    this.#canBeOneRecord = !entries.includes(DEDUP_KEY)
+    this.#cursor.begin(entries)
     draft.body = entries
     draft.bodyEnd = entries.length
     draft.keyHash = (message.topic as Topic).queues.keyHash
@@ -60,12 +60,12 @@ export class InnerBatch {
   next(countMax: number): boolean {
     const { body, keyHash, keys } = this.#draft
     const { properties } = this.#parts.sender
-    const walk = this.#walk
+    const walk = this.#cursor
     if (this.#count === 0) keys.collect(keyHash, properties.shared)
     for (let left = countMax; left > 0; left--) {
-      if (!this.#isPossible || !walk.next()) return true
+      if (!this.#canBeOneRecord || !walk.next()) return true
       this.#count++
-      this.#isPossible = properties.join(body, walk.propertiesAt, walk.propertiesEnd)
+      this.#canBeOneRecord = properties.join(body, walk.propertiesAt, walk.propertiesEnd)
       keys.addEntry(keyHash, body, walk.propertiesAt, walk.propertiesEnd)
     }
     return false
@@ -77,14 +77,14 @@ export class InnerBatch {
    */
   append(waiter: BatchWaiter | undefined): boolean {
     const { sender, stats, store } = this.#parts
-    if (!this.#isPossible || !store.features.allows(WHOLE_BATCHES)) return false
+    if (!this.#canBeOneRecord || !store.features.allows(WHOLE_BATCHES)) return false
     const topic = this.#message.topic as Topic
     const { shared } = sender.properties
     const draft = this.#fillDraft(topic)
     const uniqueKey = shared.optionalText(PropertyName.UNIQ_KEY)
     const watched = stats.timed(waiter && waiterOf(waiter, this.#count, uniqueKey), topic)
     try {
-      // Reserve space first, so that a refused batch does not activate the format feature.
+      // Reserve space first, so that a refused batch does not mark the store as using the inner batch format.
       store.reserve(draft.bytes)
       store.features.use(WHOLE_BATCHES)
       const position = store.append(draft, watched, 0)

@@ -38,7 +38,7 @@ export class LargeBatches {
   readonly #parts: LargeBatchParts
   readonly #slices: WorkSlices
   /** Resolves when all earlier batches have been stored or have failed. */
-  #ended: Promise<unknown> = Promise.resolve()
+  #earlierBatchesDone: Promise<unknown> = Promise.resolve()
 
   constructor(parts: LargeBatchParts) {
     this.#parts = parts
@@ -57,8 +57,8 @@ export class LargeBatches {
       mapping: mappings.get(message.topicName),
       check: new BatchCheck(sender, message, new BatchCursor(), 0, body.length),
     }
-    const stored = this.#ended.then(() => this.#store(batch, waiter))
-    this.#ended = Promise.allSettled([stored])
+    const stored = this.#earlierBatchesDone.then(() => this.#store(batch, waiter))
+    this.#earlierBatchesDone = Promise.allSettled([stored])
     return stored
   }
 
@@ -108,7 +108,7 @@ export class LargeBatches {
     // The store may have closed during the yield, and must not be touched then.
     if (store.refusal !== undefined) throw new MqError('notWritable', store.refusal)
     if (topic.isDeleted) throw new MqError('topicNotExist', `topic ${topic.name} was deleted`)
-    // Refuse if the queue has moved, because nobody reads messages appended after its end.
+    // Refuse if the static topic's mapping changed: the queue may have moved, and nobody would read these messages.
     if (mappings.get(topic.name) !== mapping)
       throw new MqError('busy', `the queues of topic ${topic.name} have moved. Send the batch again`)
     sender.properties.begin()

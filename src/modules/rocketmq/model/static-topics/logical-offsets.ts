@@ -12,7 +12,7 @@ import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 import { ownSegments, type SegmentStore } from './segment-store.ts'
 
-/** Delay before older segments are marked as consumed again, after a failure. */
+/** Delay before retrying a failed commit that marks a static topic queue's older segments as consumed. */
 const MARK_RETRY_MS = 30_000
 
 /** Access to the other brokers that store segments of static topics. */
@@ -35,15 +35,15 @@ export interface PlacedSegment {
  */
 export class LogicalOffsets {
   readonly #broker: Broker
-  readonly #own: SegmentStore
-  readonly #others: OtherBrokers
-  /** Per queue and group: monotonic time until which its older segments need not be marked as consumed again. */
+  readonly #ownSegments: SegmentStore
+  readonly #otherBrokers: OtherBrokers
+  /** Per queue and group: monotonic time before which the older segments are not marked as consumed again. */
   readonly #nextMarkMs = new WeakMap<LedQueue, Map<string, number>>()
 
   constructor(broker: Broker, others: OtherBrokers) {
     this.#broker = broker
-    this.#own = ownSegments(broker)
-    this.#others = others
+    this.#ownSegments = ownSegments(broker)
+    this.#otherBrokers = others
   }
 
   /** The readable segments of a queue, oldest first. */
@@ -64,7 +64,7 @@ export class LogicalOffsets {
   /** Finds the logical offset for a time, like `OffsetQueries.byTime`. */
   async byTime(led: LedQueue, timestampMs: number, boundary: 'LOWER' | 'UPPER'): Promise<number> {
     if (led.isUnmoved) return this.#broker.queries.byTime(led.physical, timestampMs, boundary)
-    if (boundary === 'UPPER') return this.#lastUntil(led, timestampMs)
+    if (boundary === 'UPPER') return this.#lastOffsetUntil(led, timestampMs)
     let end = 0
     for (const { queue, segment, store } of this.segmentsOf(led)) {
       const max = await store.max(queue)
@@ -107,7 +107,7 @@ export class LogicalOffsets {
     const { offsets } = this.#broker
     const { commitGuard, members } = this.#broker.feature(rocketmqModel)
     const segment = segmentAt(led, offset)
-    // Clamp the offset: one before the oldest segment belongs to an expired segment.
+    // Clamp the offset to the segment's start, because lower offsets belong to a segment that has expired.
     const physical = offset < 0 ? offset : Math.max(physicalOffset(segment, offset), segment.startOffset)
     if (segment === led.newest || offset < 0) {
       members.commit(connectionId, group, led.physical, physical)
@@ -132,7 +132,7 @@ export class LogicalOffsets {
         await store.commit(group, queue, startOffset)
     })
     await Promise.all([target.store.commit(group, target.queue, offset), ...rewinds])
-    // Do this only after the commits: without an offset in the older segment, the group would skip it.
+    // Set the newest segment's offset last: if the older segment had no offset yet, the group would skip it.
     this.initNewestOffset(group, led)
   }
 
@@ -178,7 +178,7 @@ export class LogicalOffsets {
     })
   }
 
-  async #lastUntil(led: LedQueue, timestampMs: number): Promise<number> {
+  async #lastOffsetUntil(led: LedQueue, timestampMs: number): Promise<number> {
     for (const { queue, segment, store } of this.segmentsOf(led).reverse()) {
       const next = await store.firstSince(queue, timestampMs + 1)
       if (next > (await store.min(queue))) return logicalOffset(segment, next - 1)
@@ -187,7 +187,8 @@ export class LogicalOffsets {
   }
 
   #place({ mapping, topic }: LedQueue, segment: MappingItem): PlacedSegment {
-    const store = segment.bname === mapping.bname ? this.#own : this.#others.segmentsAt(segment.bname)
+    const store =
+      segment.bname === mapping.bname ? this.#ownSegments : this.#otherBrokers.segmentsAt(segment.bname)
     return { segment, store, queue: { topic, queueId: segment.queueId } }
   }
 }

@@ -15,13 +15,13 @@ const INTERVAL_MS = 300_000
 export class MappingCleaner {
   readonly #broker: Broker
   readonly #offsets: LogicalOffsets
-  readonly #others: OtherBrokers
+  readonly #otherBrokers: OtherBrokers
   #timer: Timer | undefined
 
   constructor(broker: Broker, offsets: LogicalOffsets, others: OtherBrokers) {
     this.#broker = broker
     this.#offsets = offsets
-    this.#others = others
+    this.#otherBrokers = others
   }
 
   start(): void {
@@ -98,7 +98,7 @@ export class MappingCleaner {
     for (const [id, segments] of hostedQueues) {
       const last = lastMappingItem(segments)
       if (last.bname === bname) continue
-      if (!asked.has(last.bname)) asked.set(last.bname, await this.#others.mappingAt(last.bname, topic))
+      if (!asked.has(last.bname)) asked.set(last.bname, await this.#otherBrokers.mappingAt(last.bname, topic))
       const theirs = asked.get(last.bname)
       const known = theirs?.hostedQueues.get(id)
       if (theirs?.epoch === epoch && (!known || lastMappingItem(known).gen > last.gen)) ids.push(id)

@@ -6,7 +6,7 @@ import type { StoreClock } from '../../../../store/append/store-clock.ts'
 
 /** Message of an open transaction in the half topic: RocketMQ's half message. */
 export interface HalfMessage {
-  /** Log offset of the message as its producer sent it. Identifies the transaction in all copies. */
+  /** The transaction's id: the log offset of the original half message. All later copies have the same value. */
   readonly origin: number
   readonly physicalOffset: number
   readonly queueOffset: number
@@ -21,7 +21,7 @@ export interface HalfMessage {
    * (CHECK_IMMUNITY_TIME_IN_SECONDS); undefined: the broker's setting applies.
    */
   readonly immunityMs: number | undefined
-  /** Whether this copy was made for a transaction check, so the immunity time is over. */
+  /** Whether this copy was made for a transaction check, so the initial wait before checks no longer applies. */
   readonly isTimeOver: boolean
   /** Number of checks sent to the producer. */
   readonly checks: number
@@ -35,7 +35,7 @@ export function halfMessageOf(record: RecordScan, time: StoreClock): HalfMessage
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
   const immunity = properties.optionalText(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS)
   const checks = Number(properties.optionalText(PropertyName.TRANSACTION_CHECK_TIMES) ?? 0) || 0
-  // RocketMQ also copies messages within their immunity time, and counts these copies as checks. Exclude those.
+  // RocketMQ also counts copies made before the first check is due as checks. They have this property; ignore them.
   const isCheckedByRocketmq =
     checks > 0 && properties.optionalText(PropertyName.TRAN_PREPARED_QUEUE_OFFSET) === undefined
   return {
@@ -53,15 +53,15 @@ export function halfMessageOf(record: RecordScan, time: StoreClock): HalfMessage
 }
 
 /** A copy of a half message made by RocketMQ, which has no reference to the original. */
-export interface UnmarkedCopy {
+export interface RocketmqHalfCopy {
   /** Unique key, which is the same in all copies. */
   readonly uniqueKey: string
-  /** Queue offset of the original, if the copy was made because of the immunity time. */
+  /** Queue offset of the original half message, if RocketMQ made the copy before the first check was due. */
   readonly firstQueueOffset: number | undefined
 }
 
 /** Returns what identifies a copy made by RocketMQ; undefined for copies with a reference to the original. */
-export function unmarkedCopyOf(record: RecordScan): UnmarkedCopy | undefined {
+export function rocketmqHalfCopyOf(record: RecordScan): RocketmqHalfCopy | undefined {
   if (record.preparedTransactionOffset > 0) return undefined
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
   const uniqueKey = properties.optionalText(PropertyName.UNIQ_KEY)
@@ -71,7 +71,7 @@ export function unmarkedCopyOf(record: RecordScan): UnmarkedCopy | undefined {
 }
 
 /** Encodes the reference to the original message, which a copy stores in its prepared transaction offset. */
-export function originMark(origin: number): number {
+export function encodeOrigin(origin: number): number {
   return origin + 1
 }
 

@@ -5,15 +5,15 @@ import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.
 import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
-import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import type { AppendWaiter } from '../../../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
 import { type HalfMessage, halfMessageOf } from './half-message.ts'
 
-const DESTINATION = [PropertyName.REAL_TOPIC, PropertyName.REAL_QID]
-const DESTINATION_AND_WAIT = [...DESTINATION, PropertyName.WAIT]
+const DESTINATION_PROPERTIES = [PropertyName.REAL_TOPIC, PropertyName.REAL_QID]
+const DESTINATION_AND_WAIT = [...DESTINATION_PROPERTIES, PropertyName.WAIT]
 
 /** Request of a producer to end a transaction (END_TRANSACTION). */
 export interface EndRequest {
@@ -30,7 +30,7 @@ export interface EndRequest {
 /** Finds half messages in the log, and sends them to their topic when they are committed. */
 export class HalfMessages {
   readonly #store: MessageStore
-  readonly #marks: DeletionMarks
+  readonly #deletionMarks: DeletionMarks
   readonly #sender: MessageSender
   readonly #topics: TopicTable
   readonly #record = new RecordScan()
@@ -41,7 +41,7 @@ export class HalfMessages {
 
   constructor(parts: { store: MessageStore; sender: MessageSender; topics: TopicTable }) {
     this.#store = parts.store
-    this.#marks = new DeletionMarks(parts.store)
+    this.#deletionMarks = new DeletionMarks(parts.store)
     this.#sender = parts.sender
     this.#topics = parts.topics
     this.#message.isCommitted = true
@@ -64,23 +64,23 @@ export class HalfMessages {
     return record.hasValidLayout && record.physicalOffset === physicalOffset ? record : undefined
   }
 
-  /** Like `at`, but faster, for a message that has just arrived in the half queue. */
+  /** Returns the half message that has just been stored at a log offset. Skips validation for speed. */
   arrivedAt(physicalOffset: number): HalfMessage | undefined {
     const record = this.#knownRecordAt(physicalOffset)
     return record && halfMessageOf(record, this.#store.time)
   }
 
-  /** Like `recordAt`, by the offset in a queue. A damaged record is counted and logged. */
+  /** Returns the record at an offset of a queue, valid until the next call. A damaged record is counted and logged. */
   recordOf(queue: ConsumeQueue, queueOffset: number): RecordScan | undefined {
     const bytes = this.#store.recordOf(queue, queueOffset)
     if (!bytes) return undefined
-    const kind = this.#record.read(bytes, 0, bytes.length, ownOffsetOf(bytes))
+    const kind = this.#record.read(bytes, 0, bytes.length, storedLogOffsetOf(bytes))
     return kind === 'message' ? this.#record : undefined
   }
 
   /** Whether a half message's destination topic was deleted after the message was stored. */
   isObsolete({ physicalOffset, topic }: Pick<HalfMessage, 'physicalOffset' | 'topic'>): boolean {
-    return physicalOffset < this.#marks.ofDestination(topic)
+    return physicalOffset < this.#deletionMarks.ofDestination(topic)
   }
 
   /** Returns the destination topic of a half or parked message. */
@@ -143,7 +143,7 @@ export class HalfMessages {
     this.#properties.read(buffer, propertiesAt, propertiesEnd)
     const message = this.#message
     message.topic = this.#topics.require(this.#properties.optionalText(PropertyName.REAL_TOPIC) ?? '')
-    if (physicalOffset < this.#marks.ofDestination(message.topicName))
+    if (physicalOffset < this.#deletionMarks.ofDestination(message.topicName))
       throw topicWasDeleted(message.topicName)
     message.queueId = Number(this.#properties.optionalText(PropertyName.REAL_QID) ?? 0)
     message.sysFlag = sysFlag | MessageSysFlag.TRANSACTION_COMMIT
@@ -161,7 +161,7 @@ export class HalfMessages {
     sender.properties.begin()
     // A copy made for a check does not wait for the disk, but the committed message must.
     const isCopy = record.preparedTransactionOffset > 0
-    sender.properties.addStored(this.#properties, isCopy ? DESTINATION_AND_WAIT : DESTINATION)
+    sender.properties.addStored(this.#properties, isCopy ? DESTINATION_AND_WAIT : DESTINATION_PROPERTIES)
     if (isCopy) sender.properties.addPair(PropertyName.WAIT, 'true')
     sender.prepare(message, true)
     sender.send(message, waiter, token)

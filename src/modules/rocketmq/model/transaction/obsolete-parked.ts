@@ -22,7 +22,7 @@ interface ObsoleteParkedCleanerParts {
 /** Marks parked transactions of deleted topics as resumed, which removes them from lists and counts. */
 export class ObsoleteParkedCleaner {
   readonly #parts: ObsoleteParkedCleanerParts
-  /** Whether a search is needed. Initially true, because a crash may have interrupted the last search. */
+  /** Whether to search for parked transactions of deleted topics. Initially true, as a crash may have cut one short. */
   #needsSearch = true
   #isRunning = false
 

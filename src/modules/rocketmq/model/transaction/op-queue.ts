@@ -17,7 +17,7 @@ export type OpKind = TransactionEndState | 'COPIED'
 /** Flag of an op message for each kind. RocketMQ writes 0 and does not read the flag. */
 const opFlags: Readonly<Record<OpKind, number>> = { COPIED: 4, COMMITTED: 8, ROLLED_BACK: 12, PARKED: 16 }
 
-/** Longest time that an op waits to be batched with others (RocketMQ's transactionOpBatchInterval). */
+/** Longest time that a finished transaction waits to share an op message (RocketMQ's transactionOpBatchInterval). */
 const BATCH_INTERVAL_MS = 3000
 
 /**
@@ -26,7 +26,7 @@ const BATCH_INTERVAL_MS = 3000
  */
 const OPS_PER_MESSAGE = 256
 
-const PROPERTIES = Buffer.from('WAIT\u0001true\u0002TAGS\u0001d\u0002')
+const OP_PROPERTIES = Buffer.from('WAIT\u0001true\u0002TAGS\u0001d\u0002')
 
 interface Op {
   /** Queue offset of the half message. */
@@ -73,7 +73,7 @@ export class OpQueue implements AppendWaiter {
   readonly #topic: TopicQueues
   readonly #draft = new MessageDraft()
   readonly #properties = new PropertyScan()
-  readonly #waiting = new Map<OpKind, Op[]>()
+  readonly #unwrittenOps = new Map<OpKind, Op[]>()
   readonly #inFlight = new Map<number, OpMessage>()
   /** The op messages that may still be needed: their queue offset, and the highest half message that each lists. */
   readonly #messages: { readonly offset: number; readonly lastHalf: number }[] = []
@@ -107,14 +107,14 @@ export class OpQueue implements AppendWaiter {
   /** Lowest log offset of a record that ended a transaction, but has no op message yet. */
   get oldestWithoutOp(): number | undefined {
     let oldest: number | undefined
-    const waiting = [...this.#waiting.values()].flat()
+    const waiting = [...this.#unwrittenOps.values()].flat()
     for (const { logOffset } of [...waiting, ...[...this.#inFlight.values()].flatMap(({ ops }) => ops)])
       if (logOffset !== undefined && logOffset < (oldest ?? Number.POSITIVE_INFINITY)) oldest = logOffset
     return oldest
   }
 
   /**
-   * Adds an op that is written soon, together with others.
+   * Adds a finished half message to the next batched op message.
    * @param logOffset log offset of the record that ended the transaction, if there is one
    */
   add(kind: OpKind, queueOffset: number, logOffset?: number): void {
@@ -123,7 +123,7 @@ export class OpQueue implements AppendWaiter {
   }
 
   /**
-   * Adds an op that is written in this turn.
+   * Adds a finished half message to an op message that is written in this turn.
    * @param done receives whether it was stored
    */
   addNow(kind: OpKind, queueOffset: number, done: (isStored: boolean) => void): void {
@@ -135,7 +135,7 @@ export class OpQueue implements AppendWaiter {
   readonly flush = (): void => {
     this.#timer?.cancel()
     this.#timer = undefined
-    for (const kind of [...this.#waiting.keys()]) this.#flush(kind)
+    for (const kind of [...this.#unwrittenOps.keys()]) this.#flush(kind)
   }
 
   appended(outcome: AppendOutcome, token: number, _queueId: number, offset: number): void {
@@ -167,8 +167,8 @@ export class OpQueue implements AppendWaiter {
   }
 
   #put(kind: OpKind, op: Op): number {
-    const ops = this.#waiting.get(kind) ?? []
-    this.#waiting.set(kind, ops)
+    const ops = this.#unwrittenOps.get(kind) ?? []
+    this.#unwrittenOps.set(kind, ops)
     return ops.push(op)
   }
 
@@ -189,8 +189,8 @@ export class OpQueue implements AppendWaiter {
   }
 
   #flush(kind: OpKind): void {
-    const ops = this.#waiting.get(kind) ?? []
-    this.#waiting.delete(kind)
+    const ops = this.#unwrittenOps.get(kind) ?? []
+    this.#unwrittenOps.delete(kind)
     for (let at = 0; at < ops.length; at += OPS_PER_MESSAGE)
       this.#append({ kind, ops: ops.slice(at, at + OPS_PER_MESSAGE) })
   }
@@ -206,9 +206,9 @@ export class OpQueue implements AppendWaiter {
     draft.storeHost = this.#storeHost
     draft.body = Buffer.from(`${ops.map(({ queueOffset }) => queueOffset).join(',')},`)
     draft.bodyEnd = draft.body.length
-    draft.properties = PROPERTIES
-    draft.propertiesEnd = PROPERTIES.length
-    this.#properties.read(PROPERTIES, 0, PROPERTIES.length)
+    draft.properties = OP_PROPERTIES
+    draft.propertiesEnd = OP_PROPERTIES.length
+    this.#properties.read(OP_PROPERTIES, 0, OP_PROPERTIES.length)
     draft.tagsCode = this.#store.tagsCode.of(SystemTopic.TRANS_OP_HALF, this.#properties, 0)
     const token = ++this.#lastToken
     this.#inFlight.set(token, message)
@@ -226,8 +226,8 @@ export class OpQueue implements AppendWaiter {
   }
 
   /**
-   * Handles a failed write. Ops with a record of their own are retried. A rollback has failed,
-   * because its op message was its only record.
+   * Handles a failed write of an op message. Retries the ops of transactions that another record has ended. Reports
+   * rollbacks as failed, because the op message was their only record.
    */
   #failed({ kind, ops }: OpMessage): void {
     for (const op of ops) {

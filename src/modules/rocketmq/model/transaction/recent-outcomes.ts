@@ -7,12 +7,12 @@ export type TransactionEndState = 'COMMITTED' | 'ROLLED_BACK' | 'PARKED'
  */
 export class RecentOutcomes {
   readonly #countMax: number
-  /** Two ring buffers. Outcome number n is at index n modulo `#countMax`. */
+  /** Ring buffer of transaction ids (origins), parallel to `#outcomes`. Entry n is at index n modulo `#countMax`. */
   readonly #origins: number[] = []
   readonly #outcomes: TransactionEndState[] = []
   #count = 0
   #highestOrigin = -1
-  /** Ring positions by origin, for the outcomes with a number below `#indexedCount`. */
+  /** Ring buffer position of each transaction id. Covers only the first `#indexedCount` outcomes ever added. */
   readonly #index = new Map<number, number>()
   #indexedCount = 0
 

@@ -11,11 +11,11 @@ import type { QueueEntry } from '../../../../store/consume-queue/queue-entry.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
 import type { HalfMessages } from './half-messages.ts'
 
-const TAGS_CODE = javaHashCode(RESUMED)
+const MARKER_TAGS_CODE = javaHashCode(RESUMED)
 
 /** Whether an entry in the queue of parked messages is a resume marker, judged by its tag. */
 export function isMarkerEntry({ tagsCode }: QueueEntry): boolean {
-  return tagsCode === TAGS_CODE
+  return tagsCode === MARKER_TAGS_CODE
 }
 
 /**
@@ -71,7 +71,7 @@ export class ResumedMessages implements AppendWaiter {
 
   /** Whether a record in the topic of parked messages is a resume marker. */
   isMarker(record: RecordScan): boolean {
-    return this.#markedBy(record) !== undefined
+    return this.#resumedOffsetOf(record) !== undefined
   }
 
   #write(physicalOffset: number): void {
@@ -86,7 +86,7 @@ export class ResumedMessages implements AppendWaiter {
     draft.bodyEnd = draft.body.length
     draft.properties = Buffer.from(resumedMark(physicalOffset))
     draft.propertiesEnd = draft.properties.length
-    draft.tagsCode = TAGS_CODE
+    draft.tagsCode = MARKER_TAGS_CODE
     try {
       this.#store.append(draft, this, physicalOffset)
     } catch (error) {
@@ -98,15 +98,15 @@ export class ResumedMessages implements AppendWaiter {
     const known = new Set<number>()
     const queue = this.#store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     for (let offset = queue?.localStart ?? 0; queue && offset < queue.maxOffset; offset++) {
-      const isMark = this.#store.entryAudit.entry(queue, offset)?.tagsCode === TAGS_CODE
+      const isMark = this.#store.entryAudit.entry(queue, offset)?.tagsCode === MARKER_TAGS_CODE
       const record = isMark ? this.#halves.recordOf(queue, offset) : undefined
-      const resumed = record && this.#markedBy(record)
+      const resumed = record && this.#resumedOffsetOf(record)
       if (resumed !== undefined) known.add(resumed)
     }
     return known
   }
 
-  #markedBy({ buffer, propertiesAt, propertiesEnd }: RecordScan): number | undefined {
+  #resumedOffsetOf({ buffer, propertiesAt, propertiesEnd }: RecordScan): number | undefined {
     this.#properties.read(buffer, propertiesAt, propertiesEnd)
     return resumedOffsetOf(this.#properties.optionalText(RESUMED))
   }

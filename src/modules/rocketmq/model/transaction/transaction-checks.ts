@@ -14,7 +14,7 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { ONE_QUEUE } from '../../../../protocol/model/topic-config.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pending-appends.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import { type HalfMessage, originMark } from './half-message.ts'
+import { encodeOrigin, type HalfMessage } from './half-message.ts'
 import { type HalfMessages, topicWasDeleted } from './half-messages.ts'
 import type { ResumedMessages } from './resumed-messages.ts'
 import type { CheckDecision, TransactionTable } from './transaction-table.ts'
@@ -124,7 +124,7 @@ export class TransactionChecks {
 
   /** Reopens a parked transaction by copying it to the half queue (`Transactions.resume`). */
   resume(physicalOffset: number, done: (error: MqError | undefined) => void): void {
-    // Call this first, because it can overwrite the shared record scan.
+    // Look this up before reading the record, because the lookup can overwrite the shared record parser.
     const isResumed = this.#resumed.has(physicalOffset)
     const record = this.#halves.recordAt(physicalOffset)
     if (record?.topic !== SystemTopic.TRANS_CHECK_MAX_TIME || this.#resumed.isMarker(record))
@@ -216,7 +216,13 @@ export class TransactionChecks {
       [PropertyName.WAIT, 'false'],
     ])
     const topic = this.#store.topic(SystemTopic.TRANS_HALF)
-    const changes = { topic, queueId: 0, set, preparedTransactionOffset: originMark(origin), transaction: 0 }
+    const changes = {
+      topic,
+      queueId: 0,
+      set,
+      preparedTransactionOffset: encodeOrigin(origin),
+      transaction: 0,
+    }
     this.#store.withPriority(this.#store.priorityIfHoldingLog('routing'), () =>
       this.#copier.copy(record, changes, waiter, origin),
     )
@@ -230,7 +236,7 @@ export class TransactionChecks {
       return
     }
     const { queues } = this.#topics.ensure(SystemTopic.TRANS_CHECK_MAX_TIME, ONE_QUEUE)
-    const changes = { topic: queues, queueId: 0, preparedTransactionOffset: originMark(origin) }
+    const changes = { topic: queues, queueId: 0, preparedTransactionOffset: encodeOrigin(origin) }
     if (this.#table.end(origin, 'PARKED') !== 'end') return
     try {
       this.#store.withPriority(this.#store.priorityIfHoldingLog('routing'), () =>
@@ -256,7 +262,7 @@ export class TransactionChecks {
   /** Ends a transaction whose message is no longer in the log, so that nothing can be committed. */
   #giveUp({ origin, queueOffset }: HalfMessage): void {
     const queue = this.#store.queues.existing(SystemTopic.TRANS_HALF, 0)
-    // This read only serves to log a damaged record.
+    // Read the record only so that the store logs it if it is damaged.
     if (queue) this.#store.recordOf(queue, queueOffset)
     this.#log.error(
       { origin },
@@ -265,7 +271,7 @@ export class TransactionChecks {
     this.#onParked(origin, origin)
   }
 
-  /** Returns the producers that may get a check. Permission matters: a check has the message, and anyone can join. */
+  /** Returns the producers that may get a transaction check. A check contains the message, so it needs permission. */
   #producersOf({ group, topic }: HalfMessage): { readonly client: Client }[] {
     return this.#clients.producers(group).filter(({ client }) => client.channel.mayProduce?.(topic) ?? true)
   }

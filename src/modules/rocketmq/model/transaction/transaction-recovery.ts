@@ -6,13 +6,13 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import { recordsAndTraces } from '../../../../store/damage/strict-walk.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import { type HalfMessage, halfMessageOf, originOf, unmarkedCopyOf } from './half-message.ts'
+import { type HalfMessage, halfMessageOf, originOf, rocketmqHalfCopyOf } from './half-message.ts'
 import type { HalfMessages } from './half-messages.ts'
 import { listedOffsets, type OpQueue, opKindOf } from './op-queue.ts'
 import type { TransactionEndState } from './recent-outcomes.ts'
 import type { TransactionTable } from './transaction-table.ts'
 
-/** A transaction's identity. Its copies share this object, so that the origin can change for all of them. */
+/** Mutable id (origin) of a transaction during recovery. All copies of its half message share this object. */
 interface TransactionIdentity {
   origin: number
 }
@@ -61,7 +61,7 @@ export class TransactionRecovery {
 
   /** Identifies RocketMQ's copies by their unique keys. The newest copy becomes the origin of the transaction. */
   #identityOf(half: HalfMessage, record: RecordScan): TransactionIdentity {
-    const copy = unmarkedCopyOf(record)
+    const copy = rocketmqHalfCopyOf(record)
     if (!copy) return { origin: half.origin }
     const known = half.checks > 0 ? this.#identitiesByKey.get(copy.uniqueKey) : undefined
     const name = known ?? { origin: half.origin }
@@ -87,7 +87,7 @@ export class TransactionRecovery {
         listed.map((queueOffset) => ({ queueOffset })),
       )
       const kind = opKindOf(op.flag)
-      // RocketMQ does not record commit or rollback. Either way the transaction has ended, and is never resumed.
+      // RocketMQ's op messages do not say how a transaction ended. Assume a rollback, which is just as final.
       if (kind !== 'COPIED') for (const half of listed) this.#endListed(half, kind ?? 'ROLLED_BACK')
     }
   }
@@ -108,7 +108,7 @@ export class TransactionRecovery {
   }
 
   #endListed(queueOffset: number, ending: TransactionEndState): void {
-    // If the listed half message was skipped, one of its copies may still be known.
+    // If recovery began after this half message, read its transaction id from the log: a later copy may be open.
     const origin = this.#identities.get(queueOffset)?.origin ?? this.#originAt(queueOffset)
     if (origin !== undefined) this.#table.ended(origin, ending)
   }
@@ -129,7 +129,7 @@ export class TransactionRecovery {
    * by unique key, unless that transaction was prepared later.
    */
   #originOfParked(record: RecordScan): number | undefined {
-    const copy = unmarkedCopyOf(record)
+    const copy = rocketmqHalfCopyOf(record)
     if (!copy) return originOf(record)
     const origin = this.#originOfKey(copy.uniqueKey)
     const half = origin === undefined ? undefined : this.#table.find(origin)

@@ -16,8 +16,8 @@ export type EndDecision =
   | 'refuse'
 
 /**
- * How to handle an open transaction in a round of checks. `ask`: send a check. `keep`: store its
- * message again, because the log may delete it.
+ * How a round of checks handles an open transaction. `ask`: send a check. `park`: give up on it. `keep`: store its
+ * message again before the log deletes it.
  */
 export type CheckDecision = 'ask' | 'park' | 'keep' | 'leave'
 
@@ -30,7 +30,7 @@ export interface CheckRules {
   readonly timeoutMs: number
   /** Number of checks after which the message is parked. */
   readonly checksMax: number
-  /** Time after which the log may delete a message. */
+  /** Retention time of the log, after which a half message may be deleted. */
   readonly reservedMs: number
   /** Uptime of the broker. */
   readonly runningMs: number
@@ -56,8 +56,8 @@ interface Transaction {
 export class TransactionTable {
   /** The open transactions by origin, in half queue order. A newer copy moves its transaction to the end. */
   readonly #prepared = new Map<number, Transaction>()
-  readonly #ended = new RecentOutcomes(RECENT_OUTCOMES_MAX)
-  /** Maps a transaction's former origin to its current one. */
+  readonly #recentOutcomes = new RecentOutcomes(RECENT_OUTCOMES_MAX)
+  /** Maps a transaction's former id (origin) to its current one. The id changes when RocketMQ copies a half message. */
   readonly #newOrigins = new Map<number, number>()
 
   /** Number of open transactions. */
@@ -83,7 +83,7 @@ export class TransactionTable {
 
   /** Returns how a transaction ended; undefined if it is open or ended long ago. */
   outcomeOf(origin: number): TransactionEndState | undefined {
-    return this.#ended.get(origin)
+    return this.#recentOutcomes.get(origin)
   }
 
   /** Returns the newest copy of an open transaction. */
@@ -98,7 +98,7 @@ export class TransactionTable {
    */
   prepared(half: HalfMessage): HalfMessage | undefined {
     const known = this.#prepared.get(half.origin)
-    if (!known && this.#ended.get(half.origin)) return half
+    if (!known && this.#recentOutcomes.get(half.origin)) return half
     if (known && known.half.queueOffset >= half.queueOffset) return undefined
     if (known) this.#prepared.delete(half.origin)
     this.#prepared.set(half.origin, { half, ending: known?.ending, isCopied: false })
@@ -127,7 +127,7 @@ export class TransactionTable {
   /** Handles a request to end a transaction. */
   end(origin: number, ending: TransactionEndState): EndDecision {
     const transaction = this.#prepared.get(origin)
-    if (!transaction) return this.#ended.get(origin) === ending ? 'repeat' : 'refuse'
+    if (!transaction) return this.#recentOutcomes.get(origin) === ending ? 'repeat' : 'refuse'
     if (transaction.ending !== undefined) return transaction.ending === ending ? 'wait' : 'refuse'
     transaction.ending = ending
     return 'end'
@@ -140,7 +140,7 @@ export class TransactionTable {
   ended(origin: number, ending: TransactionEndState): HalfMessage | undefined {
     const half = this.#prepared.get(origin)?.half
     this.#prepared.delete(origin)
-    if (half || !this.#ended.get(origin)) this.#ended.add(origin, ending)
+    if (half || !this.#recentOutcomes.get(origin)) this.#recentOutcomes.add(origin, ending)
     return half
   }
 
@@ -151,9 +151,8 @@ export class TransactionTable {
   }
 
   /**
-   * Decides what a round of checks does with a transaction. After `ask`, call `copying`; after
-   * `park`, call `end`. The copy made for a check is as new in the log as any new message, so it
-   * does not expire soon.
+   * Decides what a round of checks does with a transaction. After `ask`, call `copying`; after `park`, call `end`. Each
+   * check stores a new copy of the half message, which also keeps it from expiring.
    */
   check(origin: number, nowMs: number, rules: CheckRules): CheckDecision {
     const transaction = this.#prepared.get(origin)
@@ -184,7 +183,7 @@ export class TransactionTable {
     return transaction?.isCopied === true && transaction.ending === undefined
   }
 
-  /** Takes back the check counted in a copy, because no check could be sent. */
+  /** Decrements a transaction's check count, because the check that was counted could not be sent. */
   uncountCheck(origin: number): void {
     const transaction = this.#prepared.get(origin)
     if (transaction) transaction.half = { ...transaction.half, checks: transaction.half.checks - 1 }

@@ -80,13 +80,13 @@ export class Transactions implements MetadataTable, BrokerFeature {
   readonly #halves: HalfMessages
   readonly #ops: OpQueue
   readonly #checks: TransactionChecks
-  readonly #obsolete: ObsoleteParkedCleaner
+  readonly #obsoleteCleaner: ObsoleteParkedCleaner
   /** Callbacks of requests that wait for the end of a transaction, by its origin. */
   readonly #waiting = new Map<number, EndDone[]>()
   #queue: ConsumeQueue | undefined
   /** Offset of the next message to read from the half queue. */
-  #next = 0
-  /** Log offset below which each record that ends a transaction has an op message; undefined if unknown. */
+  #nextHalfOffset = 0
+  /** Log offset up to which all ended transactions are listed in op messages; recovery scans the log from here. */
   #opsEnd: number | undefined
 
   constructor(parts: TransactionParts) {
@@ -95,7 +95,11 @@ export class Transactions implements MetadataTable, BrokerFeature {
     this.#halves = new HalfMessages({ store, sender, topics })
     this.#ops = new OpQueue({ ...parts, storeHost: sender.storeHost })
     this.resumed = new ResumedMessages({ store, clock, halves: this.#halves, storeHost: sender.storeHost })
-    this.#obsolete = new ObsoleteParkedCleaner({ ...parts, halves: this.#halves, resumed: this.resumed })
+    this.#obsoleteCleaner = new ObsoleteParkedCleaner({
+      ...parts,
+      halves: this.#halves,
+      resumed: this.resumed,
+    })
     this.#checks = new TransactionChecks({
       ...parts,
       table: this.#table,
@@ -118,7 +122,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   /** Called before a half message is stored. @throws MqError outOfMemory */
   admit(): void {
     const { memory } = this.#parts
-    // The first 2 % of memory are always granted, so that short transactions work in a full broker too.
+    // Always admit up to 2 % of the memory limit, so that short transactions work even when memory is full.
     const isTransient = this.count * TRANSACTION_BYTES < memory.limitBytes / 50
     memory.admit('transactions', TRANSACTION_BYTES, { isTransient })
   }
@@ -151,7 +155,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
       table: this.#table,
       ops: this.#ops,
     })
-    this.#next = recovery.readHalves(queue, isCut ? 0 : halfOffset)
+    this.#nextHalfOffset = recovery.readHalves(queue, isCut ? 0 : halfOffset)
     recovery.readOps(isCut ? 0 : opOffset)
     recovery.readLog(isCut ? 0 : (this.#opsEnd ?? 0))
     this.#queue = queue
@@ -175,7 +179,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   }
 
   topicDeleted(topic: string): void {
-    if (this.#queue && !isRetryTopic(topic)) this.#obsolete.topicDeleted()
+    if (this.#queue && !isRetryTopic(topic)) this.#obsoleteCleaner.topicDeleted()
   }
 
   /** Called when the wall clock has jumped. Preserves the time that producers have left. */
@@ -191,7 +195,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
    */
   end(request: EndRequest, done: EndDone): void {
     const { clock } = this.#parts
-    const named = this.#halves.find(request, clock.nowMs(), this.#newest)
+    const named = this.#halves.find(request, clock.nowMs(), this.#newestCopyOf)
     // A producer knows only the message that it sent, not the copies that RocketMQ made of it.
     const half = this.#table.findByFormerOrigin(named.origin) ?? named
     const { origin } = half
@@ -237,7 +241,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     return { logOffset: this.#opsEnd }
   }
 
-  readonly #newest = (named: number): HalfMessage | undefined =>
+  readonly #newestCopyOf = (named: number): HalfMessage | undefined =>
     this.#table.find(named) ?? this.#table.findByFormerOrigin(named)
 
   #commit({ origin, physicalOffset }: HalfMessage): void {
@@ -296,8 +300,8 @@ export class Transactions implements MetadataTable, BrokerFeature {
   /** Called when the half queue has new messages. */
   readonly #readNewHalves = (): void => {
     const queue = this.#queue as ConsumeQueue
-    while (this.#next < queue.maxOffset) {
-      const entry = queue.entrySync(this.#next++)
+    while (this.#nextHalfOffset < queue.maxOffset) {
+      const entry = queue.entrySync(this.#nextHalfOffset++)
       const half = entry && this.#halves.arrivedAt(entry.physicalOffset)
       if (!half) continue
       const isForCheck = this.#table.isForCheck(half.origin)
@@ -309,7 +313,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
 
   async #runCheckRound(): Promise<void> {
     const { log, scope } = this.#parts
-    void this.#obsolete.markIfNeeded()
+    void this.#obsoleteCleaner.markIfNeeded()
     try {
       await this.#checks.runRound()
     } catch (error) {
@@ -320,9 +324,9 @@ export class Transactions implements MetadataTable, BrokerFeature {
 
   #storeProgress(): void {
     const { offsets, store } = this.#parts
-    const halfOffset = this.#table.oldest?.queueOffset ?? this.#next
+    const halfOffset = this.#table.oldest?.queueOffset ?? this.#nextHalfOffset
     // Write no offsets if no transaction was ever used.
-    if (this.#next > 0) {
+    if (this.#nextHalfOffset > 0) {
       offsets.of(SystemGroup.TRANS, SystemTopic.TRANS_HALF).commit(0, halfOffset)
       offsets.of(SystemGroup.TRANS, SystemTopic.TRANS_OP_HALF).commit(0, this.#ops.dropBelow(halfOffset))
     }

@@ -66,8 +66,7 @@ export function brokerInfoHandlers(
     [RequestCode.GET_BROKER_RUNTIME_INFO]: (request) => {
       const { language, version } = request
       const info = runtimeInfo(broker, holdersFor?.(request))
-      // mqadmin prints all fields, and must print the same as with RocketMQ. Older tools like rocketmq-exporter need
-      // this one.
+      // Omit `brokerVersion` for mqadmin 5.5 and later, to match RocketMQ's output. Older tools still need the field.
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
       if (request.optionalText(EXTENDED_INFO) === 'true')
         addExtendedInfo(info, broker, { ...extendedFacts(), ...Object.fromEntries(memoryInfo(broker)) })
@@ -122,7 +121,7 @@ function fileHandlers(broker: Broker): HandlersByCode {
 
 /**
  * Handles requests about replication, and requests from slaves to their master.
- * @param nameFacts returns the state of the broker's claim to its name
+ * @param nameFacts returns status fields on whether this broker holds its broker name
  */
 function replicaHandlers(
   broker: Broker,

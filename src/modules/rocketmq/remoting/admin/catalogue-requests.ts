@@ -48,7 +48,7 @@ export const catalogueRequests = {
   TERN_GET_REMAINS: asQuery(onCluster('Get'), superUserOnly),
   TERN_VACATE_HOSTS: asTraffic(onCluster('Update'), superUserOnly),
   TERN_RAISE_CATALOGUE_LEVEL: asChange(onCluster('Update'), superUserOnly),
-  // Every member handles this itself: a follower refuses, and a leader waits for the commit.
+  // Do not forward this request to the Raft leader: a follower refuses it, and a leader waits for the commit.
   TERN_CALL_GROUP: asTraffic(onCluster('Update'), { ...superUserOnly, hasLargeBody: true, atMember: 'own' }),
 } satisfies RequestDeclarations
 

@@ -14,7 +14,7 @@ import { changeResponse, DYNAMIC_SETTINGS } from '../../../../protocol/model/unu
 import type { BrokerConfigPort } from '../../../contract/management.ts'
 import { changeQuotas, QUOTAS_SETTING } from '../../../contract/quota-change.ts'
 
-/** Settings have only a few lines. Longer texts are rejected before they are parsed. */
+/** Size limit of the settings text in a request. Longer texts are rejected before they are parsed. */
 const TEXT_BYTES_MAX = 65_536
 
 /** Returns extra settings for 4.x tools, because mqadmin 4's exportConfigs fails without them. */

@@ -87,7 +87,7 @@ function tableHandler(
   return {
     [RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG]: async (request) => {
       const only = request.optionalText(ONLY_GROUP)
-      const visible = senders.listed(request)
+      const visible = senders.visibleInLists(request)
       if (only !== undefined) {
         const table = admin.tableOf(only)
         const isShown = !visible || visible.hasGroup(only)
@@ -111,7 +111,7 @@ function tableHandler(
       const { count, dataVersion, entries } = await pages.page(wanted)
       const json = subscriptionGroupTableJson(entries, {
         dataVersion,
-        // Omit the table for users with restricted visibility, because it contains topic names.
+        // Omit the table of forbidden topics for users who may not see all topic names.
         forbiddenTable: groups.forbiddenOf(visible ? [] : entries),
       })
       return { body: await tableBody(json, host.clock, words), extFields: { totalGroupNum: String(count) } }

@@ -66,7 +66,7 @@ export function importHandlers(broker: Broker, senders: SenderPermissions): Hand
       const found = await search.mapUntilDeadline(decodeProgressQueries(body), (query) =>
         search.progress(query),
       )
-      // Use the log's start, because segments keep only some of the older records.
+      // Report the time of the log's first record, not of the segments, which keep only some of the older records.
       const oldestMs = await broker.store.search.storedMs(broker.store.log.minOffset)
       const logBeginMs = oldestMs ?? broker.host.clock.nowMs()
       return { ...numberFieldsResponse({ logBeginMs }), body: encodeImportEntries(found) }

@@ -1,5 +1,5 @@
 import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
-import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../../auth/requests/rights.ts'
+import { offsetField, onRecord, onTopicOrConsumed, READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import { messageOf } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { unsearchedRemark } from '../../../../protocol/body/unsearched.ts'
@@ -14,11 +14,11 @@ import type { SenderPermissions } from '../guard/sender-permissions.ts'
 const UNIQUE_KEY_FLAG = '_UNIQUE_KEY_QUERY'
 
 export const messageRequests = {
-  VIEW_MESSAGE_BY_ID: asQuery(onRecord(offsetField('offset'), ...READS), {
+  VIEW_MESSAGE_BY_ID: asQuery(onRecord(offsetField('offset'), ...READ_ACTIONS), {
     audit: 'reads',
     readsRecord: offsetField('offset'),
   }),
-  QUERY_MESSAGE: asQuery(onTopicOrConsumed(...READS), { audit: 'reads' }),
+  QUERY_MESSAGE: asQuery(onTopicOrConsumed(...READ_ACTIONS), { audit: 'reads' }),
 } satisfies RequestDeclarations
 
 /** Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages). */
@@ -27,12 +27,12 @@ export function messageHandlers(broker: Broker, senders: SenderPermissions): Han
   return {
     [RequestCode.VIEW_MESSAGE_BY_ID]: (request) => {
       const offset = request.integer('offset')
-      // A starting 0.2.0 master asks for its slave's last record, and does not understand the `stamp` field.
+      // On a slave, also return the last record: a starting 0.2.0 master asks for it, and cannot use the `stamp` field.
       const mayBeMaster =
         broker.role.isSlave && !broker.settings.isRaftMember && !request.optionalText('topic')
       const body = messages.at(offset) ?? (mayBeMaster ? messages.lastAt(offset) : undefined)
       if (body) return { body }
-      // Return a stamp even for deleted records and markers, because brokers compare their logs with this request.
+      // Identify even a deleted record or a marker by its `stamp`, because brokers use this request to compare logs.
       const hidden = broker.store.recordAt(offset)
       return {
         code: ResponseCode.SYSTEM_ERROR,

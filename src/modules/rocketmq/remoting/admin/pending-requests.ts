@@ -7,7 +7,7 @@ import {
   oneOrAll,
   onGroup,
   onTopic,
-  READS,
+  READ_ACTIONS,
 } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
@@ -30,8 +30,8 @@ export const pendingRequests = {
   TERN_LIST_DELAYS: asQuery(onCluster('Get')),
   TERN_COUNT_DELAYS: asQuery(onCluster('Get')),
   TERN_LIST_TRANSACTIONS: asQuery(onCluster('Get')),
-  TERN_LIST_KAFKA_TRANSACTIONS: asQuery(oneOrAll('topic', onTopic('topic', ...READS))),
-  TERN_GET_RECORD_KIND: asQuery(onTopic('topic', ...READS)),
+  TERN_LIST_KAFKA_TRANSACTIONS: asQuery(oneOrAll('topic', onTopic('topic', ...READ_ACTIONS))),
+  TERN_GET_RECORD_KIND: asQuery(onTopic('topic', ...READ_ACTIONS)),
   TERN_GET_MESSAGE_PROGRESS: asQuery(onConsumed('Get')),
   TERN_COUNT_PENDING: asQuery(
     both(ifPresent('topic', onTopic('topic', 'Get')), ifPresent('group', onGroup('group', 'Get'))),
@@ -92,7 +92,7 @@ export function pendingHandlers(broker: Broker, senders: SenderPermissions): Han
   }
 }
 
-/** @throws MqError invalidParameter */
+/** Reads the maximum number of entries that a request asks for. @throws MqError invalidParameter */
 function countOf(request: Request): number {
   const count = request.integer('maxNum')
   if (count >= 1 && count <= PENDING_COUNT_MAX) return count

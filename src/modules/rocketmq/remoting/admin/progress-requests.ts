@@ -37,7 +37,7 @@ import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { inSteps } from '../in-steps.ts'
 import { queuesResponse, tableBody, tableTooLargeError, WholeTableEncoder } from '../reply/whole-tables.ts'
 
-/** Size of a progress page. Small enough to respond in time, even if all its queues must be opened. */
+/** Size of one page of the consume progress report. Small enough to respond in time if all queues must be opened. */
 const PAGE_BYTES = 512 * 1024
 
 export const progressRequests = {
@@ -121,7 +121,7 @@ export function consumeProgressHandlers(
       const [source, target] = [request.text('srcGroup'), request.text('destGroup')]
       requireOffsetRoom(broker)
       yield* progress.cloning(source, target, topic, request.boolean('offline'))
-      // Check again, because the offsets of many queues can use up the remaining space.
+      // Check the offset table's size limit again, because the cloned offsets may have reached it.
       requireOffsetRoom(broker)
       return {}
     }),

@@ -12,7 +12,7 @@ import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 const ALL_ACTIONS = ['Get', 'Pub', 'Sub', 'Create', 'Update', 'Delete'] as const
 
-/** Requires any permission on the command's subject, so that a send-only user can still choose a key's queue. */
+/** Requires any one permission on the named topic or group, so that a send-only user may ask too. */
 const anyRightOnSubject: Right = (request) =>
   onTopic('topic', ...ALL_ACTIONS)(request) ??
   oneOrAll('group', onGroup('group', ...ALL_ACTIONS), unlessVisibleOnly(onCluster('Get')))(request)

@@ -36,7 +36,7 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
       const master = request.text('master')
       if (!roles.isMember(request.text('proof'), master)) check(request)
       const address = request.optionalText('successor')
-      // Older versions do not send a successor.
+      // Older TernMQ versions do not name the broker that becomes the next master.
       const successor = address === undefined ? undefined : { address, logEnd: request.integer('logEnd') }
       return { extFields: { logEnd: String(roles.leaveMaster(master, successor)) } }
     },

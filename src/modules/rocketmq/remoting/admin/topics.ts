@@ -28,7 +28,7 @@ import { parseAttributeChanges } from '../../../../protocol/model/attributes.ts'
 import {
   EXPLICIT_VALUES_FIELD,
   isClusterWide,
-  SHARED_QUEUES,
+  QUEUE_COUNTS_FIELD,
   scopeOf,
 } from '../../../../protocol/model/change-scope.ts'
 import type { DataVersion } from '../../../../protocol/model/data-version.ts'
@@ -100,7 +100,7 @@ export function topicHandlers(broker: Broker, senders: SenderPermissions): Handl
     }),
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.role.isSlave) return ignoredChange('topics')
-      // Default to this broker for ternmq before 0.12.0, which also calls the NameServers if it sees no other broker.
+      // ternmq before 0.12.0 sends no scope, and calls the NameServers itself, so delete only on this broker for it.
       const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
       return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },
@@ -151,7 +151,7 @@ function configResponse(broker: Broker, request: Request): Response {
   const queues = view?.sharesOf(name)?.map(({ group, write }) => `${group}:${write}`)
   return {
     body: encodeMappedTopic({ config: shownTopic(broker, config, request.boolean(WITH_KAFKA)), mapping }),
-    ...(queues && { extFields: { [SHARED_QUEUES]: queues.join(';') } }),
+    ...(queues && { extFields: { [QUEUE_COUNTS_FIELD]: queues.join(';') } }),
   }
 }
 
@@ -187,7 +187,7 @@ function tableHandler(broker: Broker, senders: SenderPermissions): HandlersByCod
     [RequestCode.GET_ALL_TOPIC_CONFIG]: async (request) => {
       const wanted = pageRequestOf(request, 'topicSeq', 'maxTopicNum')
       const hasKafka = request.boolean(WITH_KAFKA)
-      const visible = senders.listed(request)
+      const visible = senders.visibleInLists(request)
       const view = isClusterWide(scopeOf(request)) ? broker.definitions.shared?.view : undefined
       if (!wanted && !visible && !view)
         return { body: await (hasKafka ? wholeWithKafka : whole).body(), extFields: {} }

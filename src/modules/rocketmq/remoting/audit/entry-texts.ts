@@ -1,4 +1,4 @@
-// Builds the subject and details of audit log entries. Only the fields listed here appear, so no secret or body.
+// Builds the subject and details of audit log entries, only from listed fields, so that no secret or body leaks.
 
 import { type Access, decodeAcl, policyText } from '../../../../auth/policy.ts'
 import type { AuditEntry } from '../../../../protocol/body/audit-entries.ts'
@@ -70,7 +70,7 @@ export function subjectText({ fields }: RequestSnapshot, accesses: readonly Name
   const named = accesses
     .filter(({ resource }) => resource.type !== 'Cluster')
     .map(({ resource }) => `${resource.type}:${resource.name}`)
-  // Add the names from the fields: for a retry topic, the permissions name only its group.
+  // Also take resource names from the request's fields, because a retry topic's permission names only its group.
   const ofFields = SUBJECT_FIELDS.flatMap(([name, type]) => (fields[name] ? [type + fields[name]] : []))
   return [...new Set([...(fields.b ? [`Topic:${fields.b}`] : []), ...ofFields, ...named])].join(' ')
 }

@@ -95,7 +95,7 @@ export class RequestAudit implements RequestObserver {
   }
 }
 
-/** Whether brokers make this key-value change routinely. Not so if the entry names, and can fence, another group. */
+/** Whether brokers make this NameServer key-value change routinely. One that can fence another group is not routine. */
 function isRoutineKeyChange(header: HeaderScan): boolean {
   const namespace = header.optionalText('namespace')
   if (namespace !== RAFT_GROUPS_NAMESPACE) return namespace === DUPLICATE_BROKERS_NAMESPACE
@@ -115,10 +115,10 @@ class WatchedRequest implements OutcomeListener {
   readonly #parts: RequestAuditParts
   readonly #caller: Caller
   readonly #request: RequestSnapshotWithRule
-  #ofLargeBody: readonly Access[] = []
+  #largeBodyAccesses: readonly Access[] = []
   /** The topic and group that an undo has changed, from its response. The request has only an id. */
-  #undone: readonly NamedResource[] = []
-  #results: readonly string[] = []
+  #undoneResources: readonly NamedResource[] = []
+  #resultDetails: readonly string[] = []
 
   constructor(parts: RequestAuditParts, connection: RemotingConnection, request: RequestSnapshotWithRule) {
     this.#parts = parts
@@ -139,9 +139,10 @@ class WatchedRequest implements OutcomeListener {
   responded(response: Response): void {
     const { code = ResponseCode.SUCCESS, body, remark } = response
     const ignored = reasonIfIgnored(response)
-    if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE) this.#undone = undoneResources(response)
+    if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE)
+      this.#undoneResources = undoneResources(response)
     if (this.#request.rule === 'changes')
-      this.#results = this.#readOrEmpty(() =>
+      this.#resultDetails = this.#readOrEmpty(() =>
         resultDetails(response, this.#parts.requests.callOf(this.#request.code)?.deletedField),
       )
     if (this.#request.rule === 'secrets') {
@@ -163,7 +164,7 @@ class WatchedRequest implements OutcomeListener {
   }
 
   *#read(reading: Steps<readonly Access[]>): Steps {
-    this.#ofLargeBody = yield* reading
+    this.#largeBodyAccesses = yield* reading
   }
 
   #end(outcome: AuditOutcome, reason?: string): void {
@@ -179,10 +180,10 @@ class WatchedRequest implements OutcomeListener {
       // Omit the fields of failed reads, or retries at other offsets would each get their own entry.
       ...(isChange || outcome === 'ok' ? headerDetails(this.#request) : []),
       ...this.#readOrEmpty(() => bodyDetails(this.#request, showsSetting)),
-      ...this.#results,
+      ...this.#resultDetails,
       ...(secretOf === undefined ? [] : [`secretOf=${secretOf}`]),
     ]
-    const subject = subjectText(this.#request, [...resources, ...this.#undone])
+    const subject = subjectText(this.#request, [...resources, ...this.#undoneResources])
     const entry = { request, subject, details: details.join(' '), outcome }
     this.#caller.audit(entry, isChange ? 'changes' : 'messages', { resources, secretOf })
   }
@@ -192,8 +193,8 @@ class WatchedRequest implements OutcomeListener {
     const { body, code, fields, isLarge, rule } = this.#request
     const right = declarationOf(code)?.right
     if (typeof right === 'object')
-      return isLarge || rule !== 'changes' ? this.#ofLargeBody : runToEnd(right.ofBody(body))
-    // An unknown user must not cause reads of the log.
+      return isLarge || rule !== 'changes' ? this.#largeBodyAccesses : runToEnd(right.ofBody(body))
+    // Do not look up a record's topic for an unknown user, so that unauthenticated requests cause no log reads.
     const topicOfRecord =
       access.authority && this.#caller.user === undefined ? () => undefined : this.#parts.topicOfRecord
     return right?.({ field: (name) => fields[name], topicOfRecord, clusterName }) ?? []

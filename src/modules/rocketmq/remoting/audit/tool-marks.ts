@@ -7,8 +7,8 @@ import { sendFields } from '../send/send-fields.ts'
 const TOOLS_CONSUMER = Buffer.from(SystemGroup.TOOLS_CONSUMER)
 
 /** The producer groups of mqadmin's `queryMsgById -s` and `sendMsgStatus`. */
-const RESENDER = Buffer.from('ReSendMsgById')
-const STATUS_SENDER = Buffer.from('PID_SMSC')
+const RESEND_GROUP = Buffer.from('ReSendMsgById')
+const SEND_STATUS_GROUP = Buffer.from('PID_SMSC')
 
 /** mqadmin's `sendMessage`, `checkMsgSendRT` and `clusterRT` use the current time as their producer group. */
 const TIME_DIGITS = 13
@@ -20,8 +20,10 @@ export function isSendOfTool(header: HeaderScan): boolean {
   if (index < 0) return false
   const at = header.valueAt(index)
   const length = header.valueEnd(index) - at
-  if (length === STATUS_SENDER.length) return header.valueEquals(index, STATUS_SENDER)
-  return length === TIME_DIGITS && (isTime(header.buffer, at) || header.valueEquals(index, RESENDER))
+  if (length === SEND_STATUS_GROUP.length) return header.valueEquals(index, SEND_STATUS_GROUP)
+  return (
+    length === TIME_DIGITS && (isTimestampText(header.buffer, at) || header.valueEquals(index, RESEND_GROUP))
+  )
 }
 
 export function isPullOfTool(header: HeaderScan): boolean {
@@ -29,7 +31,7 @@ export function isPullOfTool(header: HeaderScan): boolean {
   return index >= 0 && header.valueEquals(index, TOOLS_CONSUMER)
 }
 
-function isTime(buffer: Buffer, from: number): boolean {
+function isTimestampText(buffer: Buffer, from: number): boolean {
   for (let at = from; at < from + TIME_DIGITS; at++) {
     const byte = buffer[at] as number
     if (byte < 48 || byte > 57) return false

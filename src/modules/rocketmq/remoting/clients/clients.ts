@@ -1,5 +1,5 @@
 import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
-import { ifPresent, onGroup, READS } from '../../../../auth/requests/rights.ts'
+import { ifPresent, onGroup, READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { decodeClientConfigCheckInSteps } from '../../../../protocol/body/client-config-check.ts'
@@ -19,7 +19,7 @@ import { clientChannelOf } from './client-requests.ts'
 export const clientRequests = {
   HEART_BEAT: asQuery({ ofBody: heartbeatAccesses }),
   UNREGISTER_CLIENT: asQuery(ifPresent('consumerGroup', onGroup('consumerGroup', 'Sub'))),
-  GET_CONSUMER_LIST_BY_GROUP: asQuery(onGroup('consumerGroup', ...READS)),
+  GET_CONSUMER_LIST_BY_GROUP: asQuery(onGroup('consumerGroup', ...READ_ACTIONS)),
   CHECK_CLIENT_CONFIG: asQuery({ ofBody: clientConfigCheckAccesses }),
 } satisfies RequestDeclarations
 
@@ -53,7 +53,7 @@ export function clientHandlers(
       }
       yield* starts.takingHeartbeat(peer, data.consumers)
       const needsSubscriptions = yield* members.takingHeartbeat(client, data)
-      // Heartbeat V2 requires the subscriptions only if they are missing; V1 clients must always send them.
+      // Ask for subscriptions if the broker lacks them, or if the client uses heartbeat V1 and must always send them.
       const isSubChange = data.heartbeatFingerprint === 0 || needsSubscriptions
       return { extFields: { IS_SUPPORT_HEART_BEAT_V2: 'true', IS_SUB_CHANGE: String(isSubChange) } }
     }),

@@ -5,7 +5,7 @@ import {
   onGroup,
   onRecord,
   onTopic,
-  READS,
+  READ_ACTIONS,
   type RightsRequest,
 } from '../../../../auth/requests/rights.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
@@ -43,7 +43,7 @@ export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
 
 /** Timeout for admin requests that the broker forwards to a client (RocketMQ's Broker2Client). */
 const FORWARD_TIMEOUT_MS = 10_000
-const STATUS_TIMEOUT_MS = 5000
+const OFFSET_QUERY_TIMEOUT_MS = 5000
 
 const offsetOfId = ({ field }: RightsRequest): number => parseOffsetMessageId(field('msgId') ?? '').offset
 
@@ -55,7 +55,7 @@ export const connectionRequests = {
   QUERY_SUBSCRIPTION_BY_CONSUMER: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
   GET_CONSUMER_RUNNING_INFO: asQuery(onGroup('consumerGroup', 'Get')),
   CONSUME_MESSAGE_DIRECTLY: asLocalChange(
-    both(onGroup('consumerGroup', 'Sub'), onRecord(offsetOfId, ...READS)),
+    both(onGroup('consumerGroup', 'Sub'), onRecord(offsetOfId, ...READ_ACTIONS)),
     { readsRecord: offsetOfId },
   ),
   TERN_CLOSE_CONNECTION: asLocalChange(onCluster('Update'), { atMember: 'own' }),
@@ -176,7 +176,7 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlersByCode {
         (client) => isRemoting(client) && (clientId === undefined || client.clientId === clientId),
       )
       const table = await Promise.all(
-        chosen.map((client) => statusOf(broker, calls, client, { topic, group })),
+        chosen.map((client) => clientOffsetsOf(broker, calls, client, { topic, group })),
       )
       return { body: encodeConsumerStatusTable(new Map(table.filter((entry) => entry !== undefined))) }
     },
@@ -215,7 +215,7 @@ function responseOf({ body, code, extFields, remark }: RemotingCommand): Respons
 }
 
 /** Asks one client for its consumer offsets. Undefined if it does not respond. */
-async function statusOf(
+async function clientOffsetsOf(
   broker: Broker,
   calls: ClientCalls,
   { clientId, connectionId }: Client,
@@ -223,7 +223,7 @@ async function statusOf(
 ): Promise<[string, ReadonlyMap<MessageQueue, number>] | undefined> {
   try {
     const command = { code: RequestCode.GET_CONSUMER_STATUS_FROM_CLIENT, extFields }
-    const { body, code } = await calls.invoke(connectionId, command, STATUS_TIMEOUT_MS)
+    const { body, code } = await calls.invoke(connectionId, command, OFFSET_QUERY_TIMEOUT_MS)
     return code === ResponseCode.SUCCESS ? [clientId, decodeConsumerStatus(body)] : undefined
   } catch (error) {
     broker.host.log.warn({ clientId, error: messageOf(error) }, 'could not get the offsets of a client')

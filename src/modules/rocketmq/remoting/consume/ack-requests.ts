@@ -94,7 +94,7 @@ function notStoredResponse({ refusal }: Broker): Response {
   return { code: ResponseCode.SERVICE_NOT_AVAILABLE, remark }
 }
 
-/** Returns a callback that responds once the change is stored or rejected. Reads the reused header right away. */
+/** Returns a callback that responds once the change is stored or rejected. Copies from `header`, which is reused. */
 function responder(broker: Broker, connection: RemotingConnection, { isOneway, opaque }: HeaderScan) {
   return (isStored: boolean, reply: Response = {}): void => {
     if (!isOneway) connection.respond(opaque, isStored ? reply : notStoredResponse(broker))

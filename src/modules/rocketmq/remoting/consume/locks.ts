@@ -21,7 +21,7 @@ export function lockHandlers(broker: Broker): HandlersByCode {
   return {
     [RequestCode.LOCK_BATCH_MQ]: inSteps(broker, function* ({ body, peer }) {
       const { consumerGroup, clientId, queues } = yield* decodeLockBatchInSteps(body)
-      // Clients may lock queues before their first heartbeat to this broker, so claim the group here.
+      // Check and create the group here too, because clients may lock queues before their first heartbeat.
       broker.claims.claim(consumerGroup)
       checkClientId(clientId)
       const locked: MessageQueue[] = []

@@ -35,7 +35,7 @@ export class NewGroupStartOffsets {
   readonly #clock: Clock
   readonly #startEnds: PendingEndOffsets
   /** The start offsets by group and topic, oldest first. */
-  readonly #starts = new Map<string, TopicStart>()
+  readonly #startOffsets = new Map<string, TopicStart>()
   #queueCount = 0
 
   /** @param startEnds receives the end offsets that clients are about to request */
@@ -56,7 +56,7 @@ export class NewGroupStartOffsets {
       const isMember = group?.hasMember(peer.id) === true
       for (const { topic } of subscriptionDataSet) {
         if ((isMember && group.subscription(topic)) || topic === retryTopicOf(groupName)) continue
-        if (messageModel === 'BROADCASTING') yield* this.#storeBroadcastEnds(peer, topic)
+        if (messageModel === 'BROADCASTING') yield* this.#storeBroadcastStarts(peer, topic)
         else yield* this.#storeStartOffsets(groupName, topic)
         yield
       }
@@ -65,40 +65,44 @@ export class NewGroupStartOffsets {
 
   /** Called when a client is told that its group has no offset in a queue. The client then requests the queue's end. */
   offsetNotFound(peer: Peer, group: string, queue: TopicQueue): void {
-    const start = this.#starts.get(keyOf(group, queue.topic))
+    const start = this.#startOffsets.get(keyOf(group, queue.topic))
     const end = this.#broker.queries.max(queue)
     const isKnown = start !== undefined && start.untilMs > this.#clock.monoMs()
-    this.#startEnds.note(peer, queue, Math.min(end, (isKnown ? start.ends[queue.queueId] : undefined) ?? end))
+    this.#startEnds.rememberEnd(
+      peer,
+      queue,
+      Math.min(end, (isKnown ? start.ends[queue.queueId] : undefined) ?? end),
+    )
   }
 
-  /** Stores the ends for a broadcasting client, which keeps its own offsets and requests the end directly. */
-  *#storeBroadcastEnds(peer: Peer, topic: string): Steps {
-    const ends = yield* this.#endsOf(topic)
+  /** Stores a topic's end offsets as the start for a broadcasting client, which keeps its own offsets. */
+  *#storeBroadcastStarts(peer: Peer, topic: string): Steps {
+    const ends = yield* this.#queueEndOffsets(topic)
     yield* forEachInSteps(ends.entries(), ([queueId, end]) => {
-      this.#startEnds.note(peer, { topic, queueId }, end)
+      this.#startEnds.rememberEnd(peer, { topic, queueId }, end)
     })
   }
 
   *#storeStartOffsets(group: string, topic: string): Steps {
     const nowMs = this.#clock.monoMs()
-    for (const [key, { untilMs }] of this.#starts) {
+    for (const [key, { untilMs }] of this.#startOffsets) {
       if (untilMs > nowMs && this.#queueCount <= QUEUES_MAX) break
       this.#forget(key)
     }
     const key = keyOf(group, topic)
     // The start offsets were already stored at the heartbeat of the group's first client.
-    if (this.#starts.has(key)) return
+    if (this.#startOffsets.has(key)) return
     if (this.#hasAllOffsets(group, topic)) return
-    const ends = yield* this.#endsOf(topic)
+    const ends = yield* this.#queueEndOffsets(topic)
     // Check again, because another client may have stored them during the yield.
-    if (this.#starts.has(key)) return
-    this.#starts.set(key, { ends, untilMs: nowMs + START_OFFSETS_TTL_MS })
+    if (this.#startOffsets.has(key)) return
+    this.#startOffsets.set(key, { ends, untilMs: nowMs + START_OFFSETS_TTL_MS })
     this.#queueCount += ends.length
   }
 
   #forget(key: string): void {
-    this.#queueCount -= this.#starts.get(key)?.ends.length ?? 0
-    this.#starts.delete(key)
+    this.#queueCount -= this.#startOffsets.get(key)?.ends.length ?? 0
+    this.#startOffsets.delete(key)
   }
 
   #hasAllOffsets(group: string, topic: string): boolean {
@@ -108,7 +112,7 @@ export class NewGroupStartOffsets {
     return true
   }
 
-  #endsOf(topic: string): Steps<number[]> {
+  #queueEndOffsets(topic: string): Steps<number[]> {
     const length = this.#broker.topics.get(topic)?.readQueueNums ?? 0
     const existing = this.#broker.store.queues.finderOf(topic)
     return mapInSteps(Array(length).keys(), (queueId) => existing(queueId)?.maxOffset ?? 0)

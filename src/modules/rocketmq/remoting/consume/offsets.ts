@@ -1,5 +1,5 @@
 import { asQuery, asTraffic, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
-import { onConsumed, onTopic, onTopicOrConsumed, READS } from '../../../../auth/requests/rights.ts'
+import { onConsumed, onTopic, onTopicOrConsumed, READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { noOffsetError } from '../../../../broker/topics/offsets/offset-queries.ts'
@@ -20,12 +20,12 @@ import type { NewGroupStartOffsets } from './new-group-start-offsets.ts'
 import type { PendingEndOffsets } from './pending-end-offsets.ts'
 
 export const offsetRequests = {
-  QUERY_CONSUMER_OFFSET: asQuery(onConsumed(...READS), { atSlave: 'copied' }),
+  QUERY_CONSUMER_OFFSET: asQuery(onConsumed(...READ_ACTIONS), { atSlave: 'copied' }),
   UPDATE_CONSUMER_OFFSET: asTraffic(onConsumed('Sub', 'Update'), { atSlave: 'own' }),
-  GET_MAX_OFFSET: asQuery(onTopicOrConsumed(...READS), { audit: 'lookups' }),
-  GET_MIN_OFFSET: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
-  GET_EARLIEST_MSG_STORETIME: asQuery(onTopic('topic', ...READS)),
-  SEARCH_OFFSET_BY_TIMESTAMP: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
+  GET_MAX_OFFSET: asQuery(onTopicOrConsumed(...READ_ACTIONS), { audit: 'lookups' }),
+  GET_MIN_OFFSET: asQuery(onTopic('topic', ...READ_ACTIONS), { audit: 'lookups' }),
+  GET_EARLIEST_MSG_STORETIME: asQuery(onTopic('topic', ...READ_ACTIONS)),
+  SEARCH_OFFSET_BY_TIMESTAMP: asQuery(onTopic('topic', ...READ_ACTIONS), { audit: 'lookups' }),
 } satisfies RequestDeclarations
 
 /** Offset requests that consumers send with nearly every pull (docs/protocol/requests.md#offsets-and-messages). */
@@ -46,7 +46,7 @@ export function consumerOffsetHandlers(
       const led = statics.logicalQueueOf(named, header.optionalBoolean('lo'))
       const queue = led?.physical ?? named
       const notFound = (error: unknown): never => {
-        // Clients that disallow 0 are not looking for a new group's start, or already know the end.
+        // Remember the queue's end as a new group's start. Clients with `setZeroIfNotFound=false` do not need it.
         if (isZeroAllowed) starts.offsetNotFound(connection, group, queue)
         throw error
       }
@@ -104,7 +104,7 @@ export function queueOffsetHandlers(
       const end = lateReaders.recordLookup(
         request.peer.id,
         queue,
-        ends.take(request.peer, queue) ?? queriesOf(request).max(queue),
+        ends.takeEnd(request.peer, queue) ?? queriesOf(request).max(queue),
       )
       return offsetResponse(led ? logicalOffset(led.newest, end) : end)
     },

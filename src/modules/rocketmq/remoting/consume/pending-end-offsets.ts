@@ -30,7 +30,7 @@ export class PendingEndOffsets {
   }
 
   /** Stores an end offset that the client is about to request. Keeps an earlier one that is still to be requested. */
-  note(peer: Peer, queue: TopicQueue, end: number): void {
+  rememberEnd(peer: Peer, queue: TopicQueue, end: number): void {
     const nowMs = this.#clock.monoMs()
     const ends = this.#ends.get(peer) ?? new Map<string, QueueEnd>()
     this.#ends.set(peer, ends)
@@ -49,8 +49,8 @@ export class PendingEndOffsets {
     })
   }
 
-  /** Returns a queue's stored end offset, once for each call of `remember`. Undefined if there is none. */
-  take(peer: Peer, queue: TopicQueue): number | undefined {
+  /** Returns a queue's stored end offset, as many times as it was stored. Undefined if there is none. */
+  takeEnd(peer: Peer, queue: TopicQueue): number | undefined {
     const ends = this.#ends.get(peer)
     const key = keyOf(queue)
     const known = ends?.get(key)

@@ -10,7 +10,7 @@ import {
 import type { LightPop } from '../../model/lite/consume/light-pops.ts'
 import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
 
-/** Value of `initMode` for new groups that start at the end of the queue (RocketMQ's ConsumeInitMode). */
+/** The `initMode` of a pop whose new group starts at the queue's end (RocketMQ's ConsumeInitMode.MAX). */
 const INIT_MODE_MAX = 1
 
 /**
@@ -26,7 +26,7 @@ export function popRequestOf(header: HeaderScan, connectionId: number): PopReque
     countMax: header.requiredInteger('maxMsgNums'),
     invisibleMs: Math.max(header.requiredInteger('invisibleTime'), 0),
     isFromEnd: header.optionalInteger('initMode', 0) === INIT_MODE_MAX,
-    // The field is borrowed from QUERY_CONSUMER_OFFSET, where RocketMQ gives it the same meaning.
+    // As in RocketMQ's QUERY_CONSUMER_OFFSET, `setZeroIfNotFound=false` means that a new group starts at the exact end.
     isEndExact: header.optionalBoolean('setZeroIfNotFound') === false,
     isOrdered: header.optionalBoolean('order') ?? false,
     attemptId: header.optionalText('attemptId'),
@@ -80,7 +80,7 @@ export function popFieldsOf(request: PopRequest, result: PopResult): Record<stri
   }
 }
 
-/** Returns the counts of earlier deliveries: one per redelivered message, and the queue's lowest, for old clients. */
+/** Returns an ordered pop's delivery counts: one per redelivered message, and the queue's lowest for old clients. */
 function orderCountsOf({
   consumedCounts,
   queueId,

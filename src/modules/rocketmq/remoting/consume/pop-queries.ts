@@ -1,5 +1,5 @@
 import { asChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
-import { onCluster, onConsumed, READS } from '../../../../auth/requests/rights.ts'
+import { onCluster, onConsumed, READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -10,7 +10,7 @@ import type { SenderPermissions } from '../guard/sender-permissions.ts'
 
 export const popQueryRequests = {
   PEEK_MESSAGE: asQuery(onConsumed('Sub'), { audit: 'reads', atSlave: 'write' }),
-  POLLING_INFO: asQuery(onConsumed(...READS)),
+  POLLING_INFO: asQuery(onConsumed(...READ_ACTIONS)),
   // Sent by mqadmin exportPopRecord. It needs the cluster permission, because it affects all groups.
   POP_ROLLBACK: asChange(onCluster('Update')),
 } satisfies RequestDeclarations

@@ -93,7 +93,7 @@ class PopResponse<Request extends Pick<PopRequest, 'group'>> implements PopWaite
   popped(result: PopResult): void {
     const extFields = this.#fieldsOf(this.#request, result)
     const group = this.#groups?.get(this.#request.group)
-    // Omit the limit without retry queues, because a message that the client sends back is dropped then.
+    // Report the retry limit only if the group has retry queues; without them, messages sent back are dropped.
     if (group && group.retryQueueNums > 0) extFields.retryLimit = String(retryLimitOf(group))
     this.peer.respond(this.#opaque, {
       code: ResponseCode.SUCCESS,

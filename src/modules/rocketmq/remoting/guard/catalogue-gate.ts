@@ -6,15 +6,13 @@ import type { ServingClearance } from '../../../../cluster/clearance.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { ACCESS_KEY } from '../../../../protocol/frame/signature.ts'
 
-const WITHOUT_FIELDS: RightsRequest = {
+const EMPTY_RIGHTS_REQUEST: RightsRequest = {
   field: () => undefined,
   topicOfRecord: () => undefined,
   clusterName: '',
 }
 
-/**
- * While a broker waits for the catalogue, refuses all but status and recovery requests. Signatures are checked later.
- */
+/** Refuses all but status and recovery requests while the broker waits for the catalogue. Checks no signatures. */
 export function catalogueGate(
   clearance: ServingClearance,
   authority: Authority | undefined,
@@ -37,5 +35,7 @@ export function catalogueGate(
 function isAllowedWhileWaiting({ audit, passesGate, right }: RequestDeclaration): boolean {
   if (passesGate) return true
   const isQuery = audit === 'none' || audit === 'lookups'
-  return isQuery && typeof right === 'function' && right(WITHOUT_FIELDS)?.[0]?.resource.type === 'Cluster'
+  return (
+    isQuery && typeof right === 'function' && right(EMPTY_RIGHTS_REQUEST)?.[0]?.resource.type === 'Cluster'
+  )
 }

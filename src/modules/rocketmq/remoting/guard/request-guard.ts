@@ -36,7 +36,7 @@ export interface RequestGuardParts {
   readonly clusterName: string
   /** Returns the original topic of the record at a log offset. Undefined if there is no such record, or no log. */
   readonly topicOfRecord: (physicalOffset: number) => string | undefined
-  /** Whether access policies hide the copied message at a log offset. Default: never, as at a NameServer. */
+  /** Whether access policies hide the retry or dead letter at a log offset. Default: never, as at a NameServer. */
   readonly isHidden?: (permit: ReadPermit, physicalOffset: number) => boolean
   /** Whether a topic or group exists. Default: none does, as at a NameServer. */
   readonly exists?: (resource: Resource) => boolean
@@ -119,7 +119,7 @@ export class RequestGuard implements Guard {
     yield* forEachInSteps(yield* reading, (access) => this.#require(caller, [access]))
   }
 
-  /** Requires the permissions. RocketMQ's create requests also update, so `Create` must not bypass an Update Deny. */
+  /** Throws unless the caller has the permissions. A create request also updates, so a Deny on Update applies too. */
   #require(caller: Caller, accesses: readonly Access[]): void {
     caller.require(accesses)
     for (const { anyOf, resource } of accesses) {

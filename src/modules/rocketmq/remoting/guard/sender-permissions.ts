@@ -3,7 +3,7 @@ import { Caller, type CallerSource } from '../../../../access/caller.ts'
 import { groupAccess, topicAccess } from '../../../../auth/accesses.ts'
 import type { Principal } from '../../../../auth/authority.ts'
 import { ACTIONS, type Action } from '../../../../auth/policy.ts'
-import { READS } from '../../../../auth/requests/rights.ts'
+import { READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import type { VisibleNames } from '../../../../broker/tables/metadata/visible-names.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
@@ -37,7 +37,7 @@ export class SenderPermissions {
     this.#clusterName = clusterName
   }
 
-  /** Returns the read permit for a request that may wait. It keeps its user even if later requests have others. */
+  /** Returns a read permit for a request that may wait. It stays bound to this request's user, whoever sends later. */
   permitOf(connection: RemotingConnection, header: HeaderScan): ReadPermit | undefined {
     const { authority, quotas } = this.#access
     if (!authority && !quotas?.has('pull')) return undefined
@@ -55,7 +55,7 @@ export class SenderPermissions {
   /** Returns a test of whether the sender may see a topic's message keys and ids, for responses about many topics. */
   readableTopics(request: Request): (topic: string) => boolean {
     const caller = this.callerOf(request)
-    return (topic) => caller.mayDo(topicAccess(topic, READS), true)
+    return (topic) => caller.mayDo(topicAccess(topic, READ_ACTIONS), true)
   }
 
   /** Returns a test of whether the sender may send to a topic. The test follows later policy changes. */
@@ -65,13 +65,13 @@ export class SenderPermissions {
   }
 
   /** Returns the topics and groups that the sender may see in lists. Undefined: all. */
-  listed(request: Request): VisibleNames | undefined {
+  visibleInLists(request: Request): VisibleNames | undefined {
     return this.#visible(request, ['Get', 'List'], ANY_ACTION)
   }
 
   /** Returns the topics and groups that the sender may see in reports with offsets and rates. Undefined: all. */
   visibleInReports(request: Request): VisibleNames | undefined {
-    return this.#visible(request, ['Get'], READS)
+    return this.#visible(request, ['Get'], READ_ACTIONS)
   }
 
   #visible(

@@ -34,7 +34,7 @@ export class SourceAddresses {
 
   #sourceOf({ isLocal, remote }: SourcePeer, origin: StatedOrigin, stated: string): SourceAddress {
     const isHere = isLocal === true || isLoopback(remote.host)
-    // A reported loopback address means the machine that has connected.
+    // A remote client that reports a loopback address means its own machine, so use the connection's address.
     if (isLoopback(stated) && !isHere) return { ip: remote.host }
     // Without authentication there are no policies, and programs on this machine are trusted.
     const isTrusted = this.#key === undefined ? isHere : isProven(origin, this.#key, remote)

@@ -4,7 +4,7 @@ import {
   asTraffic,
   type RequestDeclarations,
 } from '../../../../auth/requests/declaration.ts'
-import { both, onCluster, onGroup, onTopic, READS } from '../../../../auth/requests/rights.ts'
+import { both, onCluster, onGroup, onTopic, READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
@@ -23,10 +23,12 @@ import type { SenderPermissions } from '../guard/sender-permissions.ts'
 export const liteRequests = {
   LITE_SUBSCRIPTION_CTL: asTraffic({ ofBody: liteSubscriptionAccesses }),
   GET_BROKER_LITE_INFO: asQuery(onCluster('Get')),
-  GET_PARENT_TOPIC_INFO: asQuery(onTopic('topic', ...READS)),
-  GET_LITE_TOPIC_INFO: asQuery(onTopic('parentTopic', ...READS)),
-  GET_LITE_CLIENT_INFO: asQuery(both(onTopic('parentTopic', ...READS), onGroup('group', ...READS))),
-  GET_LITE_GROUP_INFO: asQuery(onGroup('group', ...READS)),
+  GET_PARENT_TOPIC_INFO: asQuery(onTopic('topic', ...READ_ACTIONS)),
+  GET_LITE_TOPIC_INFO: asQuery(onTopic('parentTopic', ...READ_ACTIONS)),
+  GET_LITE_CLIENT_INFO: asQuery(
+    both(onTopic('parentTopic', ...READ_ACTIONS), onGroup('group', ...READ_ACTIONS)),
+  ),
+  GET_LITE_GROUP_INFO: asQuery(onGroup('group', ...READ_ACTIONS)),
   TRIGGER_LITE_DISPATCH: asChange(onGroup('group', 'Sub', 'Update')),
 } satisfies RequestDeclarations
 

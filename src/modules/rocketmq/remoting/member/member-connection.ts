@@ -17,12 +17,12 @@ import {
 import type { PeerLink } from '../../../../transport/peer-link.ts'
 import type { RequestTable } from '../requests.ts'
 import { LeaderRelay } from './relay.ts'
-import { hasUnawaitedCommit, isForLeader, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
+import { hasUnawaitedCommit, isForLeader, memberRuleOf, ONEWAY_FLAG } from './request-kinds.ts'
 
-/** Longest wait for a leader. Clients time out after 3 s, and need the rest to try another broker group. */
+/** Longest wait for a leader. Clients time out after 3 s, and need the remaining time to try another broker group. */
 const HOLD_MS_MAX = 2000
 
-/** A commit that waited this long may be stale. A client needs longer to find the leader and commit there. */
+/** An offset commit that waited this long for a leader may be stale: the client may have sent a newer one directly. */
 const COMMIT_LATE_MS = 100
 
 /** Size limit of the heartbeat that is kept for replay to a new leader. */
@@ -71,7 +71,7 @@ export class MemberConnection extends RemotingConnection {
   readonly #routing: Routing
   readonly #link: PeerLink
   readonly #output: BarrierConnection
-  readonly #held: HeldRequest[] = []
+  readonly #waitingRequests: HeldRequest[] = []
   /** Provides the memory for the frames of waiting requests. */
   readonly #buffers: Buffers
   #relay: LeaderRelay | undefined
@@ -100,9 +100,9 @@ export class MemberConnection extends RemotingConnection {
 
   /** Whether the local broker still owes responses on this connection, other than to long polls. */
   get awaitsLocalBroker(): boolean {
-    const isOpen = this.#relay?.isIdle !== false && this.inFlightCount > this.#held.length
-    const { isAlwaysStrict, isHolding, isStrict } = this.#output
-    return isOpen || isHolding || (this.output.bytes > 0 && (isStrict || isAlwaysStrict))
+    const isOpen = this.#relay?.isIdle !== false && this.inFlightCount > this.#waitingRequests.length
+    const { everyWriteWaits, hasDelayedWrites, isStrict } = this.#output
+    return isOpen || hasDelayedWrites || (this.output.bytes > 0 && (isStrict || everyWriteWaits))
   }
 
   /** Whether `routePending` has work left. */
@@ -110,20 +110,22 @@ export class MemberConnection extends RemotingConnection {
     const relay = this.#relay
     const isUnknown = this.#replayFrames.length > 0 && relay?.isClosed === true
     return (
-      this.#held.length > 0 || isUnknown || (relay !== undefined && relay.leader !== this.#routing.leader)
+      this.#waitingRequests.length > 0 ||
+      isUnknown ||
+      (relay !== undefined && relay.leader !== this.#routing.leader)
     )
   }
 
   dispatch(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { leader, own } = this.#routing
-    const kind = kindOf(this.#routing.requests, header)
+    const kind = memberRuleOf(this.#routing.requests, header)
     if (kind === 'own' && own) {
       this.#isLocalResponse = true
       own.dispatch(this, header, bodyAt, bodyEnd)
       this.#isLocalResponse = false
       return
     }
-    const isNext = this.#held.length === 0 && kind !== 'own'
+    const isNext = this.#waitingRequests.length === 0 && kind !== 'own'
     if (isNext && leader === 'self' && !this.#relay) this.#handle(header, bodyAt, bodyEnd)
     // After this request the connection carries another protocol, so pipe it to the leader as raw bytes.
     else if (header.code === RequestCode.TERN_RELAY_CLIENT && isForLeader(header))
@@ -133,7 +135,7 @@ export class MemberConnection extends RemotingConnection {
     else {
       const buffer = this.#buffers.take(this.frame.length)
       const frame = buffer.subarray(0, this.frame.copy(buffer))
-      this.#held.push({ buffer, frame, sinceMs: this.#link.clock.monoMs() })
+      this.#waitingRequests.push({ buffer, frame, sinceMs: this.#link.clock.monoMs() })
       this.countRetained(frame.length)
       this.onWaitStart()
       this.routePending()
@@ -153,7 +155,7 @@ export class MemberConnection extends RemotingConnection {
   brokerChanged(): void {
     const { barrier } = this.#routing
     this.#output.barrier = barrier
-    this.#output.isAlwaysStrict = false
+    this.#output.everyWriteWaits = false
     this.attachment = undefined
   }
 
@@ -163,7 +165,7 @@ export class MemberConnection extends RemotingConnection {
     this.#isRouting = true
     try {
       this.#followLeader()
-      while (this.#held.length > 0 && !this.isHeldBack && this.#routeFirstHeld()) this.onWaitEnd()
+      while (this.#waitingRequests.length > 0 && !this.isHeldBack && this.#routeFirstHeld()) this.onWaitEnd()
     } catch (error) {
       this.#link.log.warn(
         { peer: this.address, error: messageOf(error) },
@@ -182,7 +184,7 @@ export class MemberConnection extends RemotingConnection {
 
   protected override closed(error: Error | undefined): void {
     super.closed(error)
-    for (const { buffer } of this.#held.splice(0)) this.#buffers.release(buffer)
+    for (const { buffer } of this.#waitingRequests.splice(0)) this.#buffers.release(buffer)
     this.#relay?.close()
   }
 
@@ -192,12 +194,12 @@ export class MemberConnection extends RemotingConnection {
     // Let the requests at a former leader finish first, unless that leader is unreachable.
     if (old && old.leader !== leader && (old.isIdle || !old.leader.isHeard)) old.close()
     if (old?.isClosed) this.#relay = undefined
-    const isWanted = this.#held.length > 0 || this.#replayFrames.length > 0
+    const isWanted = this.#waitingRequests.length > 0 || this.#replayFrames.length > 0
     if (!this.#relay && leader && leader !== 'self' && isWanted)
       this.#relay = new LeaderRelay(leader, this, this.#link, this.#routing.requests, () =>
         this.routePending(),
       )
-    const present = this.#isReady ? (this.#relay ?? own) : undefined
+    const present = this.#canReachLeader ? (this.#relay ?? own) : undefined
     if (present) this.#replayHeartbeat(present)
   }
 
@@ -212,7 +214,7 @@ export class MemberConnection extends RemotingConnection {
   }
 
   /** Whether requests can go to the leader now. */
-  get #isReady(): boolean {
+  get #canReachLeader(): boolean {
     const { leader } = this.#routing
     return leader === 'self' ? !this.#relay : this.#relay?.isOpen === true && this.#relay.leader === leader
   }
@@ -220,13 +222,13 @@ export class MemberConnection extends RemotingConnection {
   /** @returns whether the first request that waits is done */
   #routeFirstHeld(): boolean {
     const { waitsForLeader, leader, own } = this.#routing
-    const { buffer, frame, sinceMs } = this.#held[0] as HeldRequest
+    const { buffer, frame, sinceMs } = this.#waitingRequests[0] as HeldRequest
     const header = scanOf(frame)
-    const isOwn = kindOf(this.#routing.requests, header) === 'own'
-    const isReady = isOwn ? own !== undefined : this.#isReady
-    const mayWait = (waitsForLeader || leader !== undefined) && this.#held.length < HELD_MAX
+    const isOwn = memberRuleOf(this.#routing.requests, header) === 'own'
+    const isReady = isOwn ? own !== undefined : this.#canReachLeader
+    const mayWait = (waitsForLeader || leader !== undefined) && this.#waitingRequests.length < HELD_MAX
     if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
-    this.#held.shift()
+    this.#waitingRequests.shift()
     this.countRetained(-frame.length)
     try {
       if (!isReady || this.#mayBeStaleCommit(header, sinceMs)) this.#refuse(header, frame)
@@ -256,8 +258,8 @@ export class MemberConnection extends RemotingConnection {
 
   #handle(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { own } = this.#routing
-    const kind = kindOf(this.#routing.requests, header)
-    if (kind === 'pop') this.#output.isAlwaysStrict = true
+    const kind = memberRuleOf(this.#routing.requests, header)
+    if (kind === 'pop') this.#output.everyWriteWaits = true
     else if (kind === 'table') {
       this.#output.isStrict ||= !header.isOneway
       this.#keepForReplay(header, header.buffer.subarray(bodyAt, bodyEnd), own)

@@ -135,9 +135,9 @@ export class MemberPort implements Router, Routing {
     for (const connection of this.server.connections.values()) connection.routePending()
   }
 
-  /** Called several times per second. */
+  /** Called several times per second to route the requests that wait for a leader. */
   tick(): void {
-    // Skip the scan at a leader: it can have very many connections, and none of them needs routing again.
+    // Do not iterate over a leader's connections once all are routed, because there can be very many.
     if (this.leader === 'self' && this.#isAllRouted) return
     this.#isAllRouted = true
     for (const connection of this.server.connections.values()) {

@@ -44,7 +44,7 @@ export class LeaderRelay {
       this.#upstream = new Upstream({ ...link, connection, onClosed }, client, (header, frame) =>
         this.#received(header, frame),
       )
-      // Resend the client's origin, because each leader verifies its proof itself.
+      // Send the client's reported source address again, because each leader verifies the proof of that address itself.
       if (client.origin) {
         const request = { ...originRequest(client.origin), opaque: 0, flag: ONEWAY_FLAG }
         this.#upstream.send(encodeCommand(request, client.serializeType))

@@ -8,7 +8,7 @@ import type { RequestTable } from '../requests.ts'
 
 export const ONEWAY_FLAG = 2
 
-export function kindOf({ declarationOf }: RequestTable, header: HeaderScan): MemberRule {
+export function memberRuleOf({ declarationOf }: RequestTable, header: HeaderScan): MemberRule {
   const kind = declarationOf(header.code)?.atMember ?? 'table'
   return kind === 'own' && isForLeader(header) ? 'poll' : kind
 }

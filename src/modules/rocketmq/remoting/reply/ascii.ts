@@ -5,7 +5,7 @@
 
 import { MqError } from '../../../../base/errors.ts'
 
-const ZERO = 48
+const ASCII_ZERO = 48
 
 /** Number of decimal digits written at once, and the lowest number with more digits. */
 const [PART_DIGITS, PART_END] = [9, 1_000_000_000]
@@ -15,7 +15,7 @@ const hexPairs = Uint16Array.from({ length: 256 }, (_, byte) =>
   Buffer.from(byte.toString(16).toUpperCase().padStart(2, '0')).readUInt16BE(),
 )
 
-/** A byte string that many responses contain, stored as floats: the only way to write eight bytes at once. */
+/** A constant byte string for responses. Held as float64 words, so that eight bytes can be written at once. */
 export interface ByteConstant {
   readonly length: number
   readonly words: Float64Array
@@ -55,7 +55,7 @@ function putDigits(target: DataView, at: number, value: number, count: number): 
   let rest = value | 0
   for (let to = at + count - 1; to >= at; to--) {
     const tenth = (rest / 10) | 0
-    target.setUint8(to, ZERO + rest - tenth * 10)
+    target.setUint8(to, ASCII_ZERO + rest - tenth * 10)
     rest = tenth
   }
   return at + count
@@ -96,9 +96,11 @@ export function needsNoJsonEscape(view: DataView, at: number, end: number): bool
 function isPlainWord(word: number): boolean {
   const below = (word - 0x20202020) & ~word
   const high = word | (word + 0x01010101)
-  return ((below | high | zeroBytes(word ^ 0x22222222) | zeroBytes(word ^ 0x5c5c5c5c)) & 0x80808080) === 0
+  return (
+    ((below | high | zeroByteMask(word ^ 0x22222222) | zeroByteMask(word ^ 0x5c5c5c5c)) & 0x80808080) === 0
+  )
 }
 
-function zeroBytes(word: number): number {
+function zeroByteMask(word: number): number {
   return (word - 0x01010101) & ~word
 }

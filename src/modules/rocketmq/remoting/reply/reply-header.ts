@@ -57,7 +57,7 @@ export class ReplyHeader {
   #start = 0
   #isJson = true
   #opaque = 0
-  #areaAt = 0
+  #fieldsLengthAt = 0
   #valueAt = 0
   #isFirst = true
   #remark: ByteConstant | undefined
@@ -92,8 +92,8 @@ export class ReplyHeader {
     view.setInt32(headerAt + 5, reply.opaque)
     view.setInt32(headerAt + 9, 1)
     view.setInt32(headerAt + 13, reply.remark?.length ?? 0)
-    this.#areaAt = reply.remark ? putBytes(view, headerAt + 17, reply.remark) : headerAt + 17
-    this.at = this.#areaAt + 4
+    this.#fieldsLengthAt = reply.remark ? putBytes(view, headerAt + 17, reply.remark) : headerAt + 17
+    this.at = this.#fieldsLengthAt + 4
   }
 
   /** Begins a field. The caller writes its value at `at` and then calls `endField`. */
@@ -143,7 +143,7 @@ export class ReplyHeader {
         view.setUint8(this.at++, QUOTE)
       }
       this.at = putBytes(view, this.at, JSON_END)
-    } else view.setInt32(this.#areaAt, this.at - this.#areaAt - 4)
+    } else view.setInt32(this.#fieldsLengthAt, this.at - this.#fieldsLengthAt - 4)
     const headerBytes = this.at - this.#start - FRAME_PREFIX_BYTES
     view.setInt32(this.#start, 4 + headerBytes + bodyBytes)
     const type = this.#isJson ? SerializeType.JSON : SerializeType.ROCKETMQ

@@ -40,7 +40,7 @@ export async function tableBody(
     at += piece.copy(body, at)
     if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   }
-  // Yield first, because the response copies the body again.
+  // Yield to the event loop first, because sending the response copies the large body once more.
   await slices.pause()
   return body
 }
@@ -65,8 +65,8 @@ export function tableTooLargeError(words: TooLargeTexts): MqError {
 export class WholeTableEncoder {
   readonly #encode: () => Promise<Buffer>
   readonly #slices: WorkSlices
-  /** Resolves when the most recent request may send its large body. */
-  #handedOut: Promise<void> = Promise.resolve()
+  /** Chain that spaces large responses one turn apart. Resolves when the latest request may send its body. */
+  #lastResponseTurn: Promise<void> = Promise.resolve()
   #current: Promise<Buffer> | undefined
   #next: Promise<Buffer> | undefined
 
@@ -77,21 +77,21 @@ export class WholeTableEncoder {
 
   /** @throws MqError refused if the table does not fit into a frame */
   async body(): Promise<Buffer> {
-    const body = await this.#shared()
+    const body = await this.#sharedEncoding()
     if (body.length < LARGE_BYTES) return body
-    this.#handedOut = this.#handedOut.then(() => this.#slices.pause())
-    await this.#handedOut
+    this.#lastResponseTurn = this.#lastResponseTurn.then(() => this.#slices.pause())
+    await this.#lastResponseTurn
     return body
   }
 
-  #shared(): Promise<Buffer> {
+  #sharedEncoding(): Promise<Buffer> {
     if (this.#next) return this.#next
-    if (!this.#current) return this.#begin()
-    this.#next = this.#current.then(this.#begin, this.#begin)
+    if (!this.#current) return this.#startEncoding()
+    this.#next = this.#current.then(this.#startEncoding, this.#startEncoding)
     return this.#next
   }
 
-  readonly #begin = (): Promise<Buffer> => {
+  readonly #startEncoding = (): Promise<Buffer> => {
     this.#next = undefined
     this.#current = this.#encode().finally(() => {
       this.#current = undefined

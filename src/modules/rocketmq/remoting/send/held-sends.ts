@@ -11,7 +11,7 @@ export class HeldSends {
   readonly #send: SendFunction
   #scan: HeaderScan | undefined
   /** Completion of the last held send, by topic creation and connection. */
-  readonly #last = new WeakMap<Promise<void>, Map<RemotingConnection, Promise<void>>>()
+  readonly #lastHeldSends = new WeakMap<Promise<void>, Map<RemotingConnection, Promise<void>>>()
 
   constructor(dispatcher: RequestDispatcher, send: SendFunction) {
     this.#dispatcher = dispatcher
@@ -22,7 +22,7 @@ export class HeldSends {
   hold(created: Promise<void>, connection: RemotingConnection, header: HeaderScan, bodyEnd: number): void {
     const { at, code, end, isOneway, opaque, serializeType } = header
     const frame = Buffer.from(header.buffer.subarray(at, bodyEnd))
-    const last = this.#last.get(created) ?? new Map<RemotingConnection, Promise<void>>()
+    const last = this.#lastHeldSends.get(created) ?? new Map<RemotingConnection, Promise<void>>()
     const send = async (): Promise<void> => {
       try {
         await last.get(connection)
@@ -38,6 +38,6 @@ export class HeldSends {
     }
     connection.onWaitStart()
     connection.countRetained(frame.length)
-    this.#last.set(created, last.set(connection, send()))
+    this.#lastHeldSends.set(created, last.set(connection, send()))
   }
 }

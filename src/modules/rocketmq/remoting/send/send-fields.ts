@@ -3,7 +3,7 @@ import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
-const code = (letter: string): number => letter.charCodeAt(0)
+const letterCode = (letter: string): number => letter.charCodeAt(0)
 
 /**
  * A field of a send request, with its short name (V2) and its long name (V1). Clients use both with
@@ -15,19 +15,19 @@ interface Field {
 }
 
 export const sendFields = {
-  topic: { letter: code('b'), name: 'topic' },
-  defaultTopic: { letter: code('c'), name: 'defaultTopic' },
-  defaultTopicQueueNums: { letter: code('d'), name: 'defaultTopicQueueNums' },
-  queueId: { letter: code('e'), name: 'queueId' },
-  sysFlag: { letter: code('f'), name: 'sysFlag' },
-  bornTimestamp: { letter: code('g'), name: 'bornTimestamp' },
-  flag: { letter: code('h'), name: 'flag' },
-  properties: { letter: code('i'), name: 'properties' },
-  reconsumeTimes: { letter: code('j'), name: 'reconsumeTimes' },
-  producerGroup: { letter: code('a'), name: 'producerGroup' },
-  unitMode: { letter: code('k'), name: 'unitMode' },
-  maxReconsumeTimes: { letter: code('l'), name: 'maxReconsumeTimes' },
-  batch: { letter: code('m'), name: 'batch' },
+  topic: { letter: letterCode('b'), name: 'topic' },
+  defaultTopic: { letter: letterCode('c'), name: 'defaultTopic' },
+  defaultTopicQueueNums: { letter: letterCode('d'), name: 'defaultTopicQueueNums' },
+  queueId: { letter: letterCode('e'), name: 'queueId' },
+  sysFlag: { letter: letterCode('f'), name: 'sysFlag' },
+  bornTimestamp: { letter: letterCode('g'), name: 'bornTimestamp' },
+  flag: { letter: letterCode('h'), name: 'flag' },
+  properties: { letter: letterCode('i'), name: 'properties' },
+  reconsumeTimes: { letter: letterCode('j'), name: 'reconsumeTimes' },
+  producerGroup: { letter: letterCode('a'), name: 'producerGroup' },
+  unitMode: { letter: letterCode('k'), name: 'unitMode' },
+  maxReconsumeTimes: { letter: letterCode('l'), name: 'maxReconsumeTimes' },
+  batch: { letter: letterCode('m'), name: 'batch' },
 } as const satisfies Readonly<Record<string, Field>>
 
 export type SendField = keyof typeof sendFields

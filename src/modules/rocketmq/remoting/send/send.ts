@@ -60,7 +60,7 @@ class SendHandler {
   readonly #dispatcher: RequestDispatcher
   readonly #fields = new SendFields()
   readonly #message = new IncomingMessage()
-  readonly #knownTopics: TopicCache
+  readonly #topicCache: TopicCache
   /** The logical queue of the message being sent, if its topic is static. */
   #logicalQueue: LedQueue | undefined
 
@@ -69,7 +69,7 @@ class SendHandler {
     this.#broker = broker
     this.#model = broker.feature(rocketmqModel)
     this.#writer = writer
-    this.#knownTopics = new TopicCache(broker.topics)
+    this.#topicCache = new TopicCache(broker.topics)
   }
 
   readonly send: SendFunction = (connection, header, bodyAt, bodyEnd) => {
@@ -158,7 +158,7 @@ class SendHandler {
     const index = this.#fields.find(sendFields.topic)
     if (last && !last.isDeleted && index >= 0 && header.valueEquals(index, last.queues.topicBytes))
       return last
-    const known = index >= 0 ? this.#knownTopics.find(header, index) : undefined
+    const known = index >= 0 ? this.#topicCache.find(header, index) : undefined
     const topic = known ?? this.#topicNamed(this.#fields.text(sendFields.topic))
     peer.lastTopic = topic
     return topic
@@ -171,7 +171,7 @@ class SendHandler {
       queueNums: fields.integer(sendFields.defaultTopicQueueNums),
       isUnitMode: fields.boolean(sendFields.unitMode),
     }))
-    this.#knownTopics.note(topic)
+    this.#topicCache.add(topic)
     return topic
   }
 
@@ -192,7 +192,7 @@ class SendHandler {
     const { sender } = this.#broker
     const handle = {
       topic: this.#message.topicName,
-      // The handle needs a time within the second in which the message is due.
+      // Add 1 ms, so that the recall handle's time lies within the second in which the message is due.
       deliverMs: timerOutMs + 1,
       messageId: sender.uniqueKey,
     }

@@ -27,7 +27,7 @@ export class TopicCache {
     return topic && header.valueEquals(index, topic.queues.topicBytes) ? topic : undefined
   }
 
-  note(topic: Topic): void {
+  add(topic: Topic): void {
     const { topicBytes } = topic.queues
     if (this.#byHash.size >= TOPICS_MAX) this.#byHash.clear()
     this.#byHash.set(hashOf(topicBytes, 0, topicBytes.length), topic)

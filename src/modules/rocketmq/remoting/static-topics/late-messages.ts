@@ -16,15 +16,15 @@ const INTERVAL_MS = 1000
  */
 export class LateMessageForwarder {
   readonly #broker: Broker
-  readonly #others: RemoteBrokers
+  readonly #otherBrokers: RemoteBrokers
   /** Timer of the next forwarding round. Stays set until that round has ended. */
   #timer: Timer | undefined
   #isStopped = true
-  #failure = ''
+  #lastFailureText = ''
 
   constructor(broker: Broker, others: RemoteBrokers) {
     this.#broker = broker
-    this.#others = others
+    this.#otherBrokers = others
   }
 
   start(): void {
@@ -58,9 +58,9 @@ export class LateMessageForwarder {
         failure = messageOf(error)
       }
     }
-    if (failure !== '' && failure !== this.#failure && this.#isActive)
+    if (failure !== '' && failure !== this.#lastFailureText && this.#isActive)
       host.log.warn({ error: failure }, 'could not pass on a late message of a static topic; retrying')
-    this.#failure = failure
+    this.#lastFailureText = failure
     this.#timer = undefined
     this.#scheduleRound()
   }
@@ -96,7 +96,7 @@ export class LateMessageForwarder {
     // Drop the deduplication key, because the queue may have returned to this broker, which already knows the key.
     const fields = copyFields(message, { topic, queueId: id, drop: [DEDUP_KEY] })
     const expected = [...UNCONFIRMED_CODES, ResponseCode.MESSAGE_ILLEGAL]
-    const { code, remark } = await this.#others.send(id, { fields, body: message.body, expected })
+    const { code, remark } = await this.#otherBrokers.send(id, { fields, body: message.body, expected })
     if (code !== ResponseCode.MESSAGE_ILLEGAL) return
     this.#broker.host.log.error(
       { topic, queueId: message.queueId, offset: message.queueOffset, error: remark },

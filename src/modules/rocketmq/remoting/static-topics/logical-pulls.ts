@@ -43,12 +43,12 @@ export interface PullCall {
 export class LogicalPulls {
   readonly #broker: Broker
   readonly #offsets: LogicalOffsets
-  readonly #others: RemoteBrokers
+  readonly #otherBrokers: RemoteBrokers
 
   constructor(broker: Broker, offsets: LogicalOffsets, others: RemoteBrokers) {
     this.#broker = broker
     this.#offsets = offsets
-    this.#others = others
+    this.#otherBrokers = others
   }
 
   /** @throws MqError as `Pulls.pull` */
@@ -132,7 +132,12 @@ export class LogicalPulls {
       subscription: subscription?.subString ?? request.subscription ?? '',
       expressionType: subscription?.expressionType ?? (request.expressionType || ExpressionType.TAG),
     }
-    const response = await this.#others.ask(segment.bname, RequestCode.PULL_MESSAGE, fields, EMPTY_PULL_CODES)
+    const response = await this.#otherBrokers.ask(
+      segment.bname,
+      RequestCode.PULL_MESSAGE,
+      fields,
+      EMPTY_PULL_CODES,
+    )
     // Check the client's permissions here, because the other broker has seen only this broker's credentials.
     const refusal = permit?.consumeRefusal(request)
     if (refusal) throw refusal
@@ -155,7 +160,7 @@ export class LogicalPulls {
     return response
   }
 
-  /** Responds after a reset by time, which moves all segments. The group continues in the first one with a backlog. */
+  /** Responds to a pull after an offset reset by time. The group continues in the first segment with a backlog. */
   async #afterReset(led: LedQueue, pull: ValidatedPull, asked: number): Promise<Response> {
     const { offsets } = this.#broker
     const { group } = pull.request
@@ -167,7 +172,7 @@ export class LogicalPulls {
       const code = next === asked ? ResponseCode.PULL_RETRY_IMMEDIATELY : ResponseCode.PULL_OFFSET_MOVED
       return { code, remark: 'OFFSET_RESET', extFields: { ...fieldsOf(pull), ...limits } }
     } catch (error) {
-      // Restore the reset, so that the next pull gets it.
+      // The response failed, so mark the offset reset as pending again for the next pull.
       const reset = pull.offsets.get(queueId)
       if (reset !== undefined) offsets.reset(group, led.topic, queueId, reset)
       throw error
@@ -198,7 +203,7 @@ function readOf(pull: ValidatedPull, status: PullStatus, result: PullResult): Se
   const body = status === 'FOUND' ? Buffer.allocUnsafe(slices.bytes) : EMPTY_BODY
   if (status === 'FOUND') slices.copyTo(body, 0)
   const code = pullCodeOf(status, pull.request.queueOffset)
-  // A slave may lack the end of the queue, so report that there is more.
+  // If this slave has not replicated the offset yet, report a higher end, so that the queue does not look finished.
   const maxOffset = Math.max(pull.queue.nextOffset, status === 'NOT_COPIED' ? nextBeginOffset + 1 : 0)
   return { code, remark: status, nextBeginOffset, minOffset, maxOffset, fields: fieldsOf(pull), body }
 }

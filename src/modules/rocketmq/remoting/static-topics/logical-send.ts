@@ -32,7 +32,7 @@ export function logicalBatchWaiter(waiter: BatchWaiter, queue: LedQueue): BatchW
   }
 }
 
-/** Finds a physical queue's logical queue and segment. A duplicate send reports its first message's queue. */
+/** Finds the logical queue and segment of a physical queue. For a deduplicated send, that may be another queue. */
 function logicalQueueOf({ id, mapping, newest }: LedQueue, queueId: number): readonly [number, MappingItem] {
   if (queueId === newest.queueId) return [id, newest]
   for (const [other, segments] of mapping.hostedQueues) {

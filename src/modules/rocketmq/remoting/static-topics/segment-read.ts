@@ -19,7 +19,7 @@ export interface SegmentRead {
 /** Converts a read of the segment that contains the logical `offset` into the response to the client. */
 export function logicalResponse(led: LedQueue, offset: number, read: SegmentRead): Response {
   const segment = segmentAt(led, offset)
-  const { code, next } = continuation(led, offset, read)
+  const { code, next } = nextPullPosition(led, offset, read)
   const { logicOffset: newestStart } = lastMappingItem(led.readable)
   return {
     code,
@@ -29,7 +29,7 @@ export function logicalResponse(led: LedQueue, offset: number, read: SegmentRead
       nextBeginOffset: String(next),
       minOffset: String(logicalOffset(segment, read.minOffset)),
       maxOffset: String(Math.max(logicalOffset(segment, read.maxOffset), newestStart)),
-      // Clients add this to the offsets in the records.
+      // Clients add this delta to the records' physical offsets to get logical offsets.
       offsetDelta: String(segment.logicOffset - segment.startOffset),
     },
     body: read.body,
@@ -37,7 +37,7 @@ export function logicalResponse(led: LedQueue, offset: number, read: SegmentRead
 }
 
 /** Decides where the client continues. Only offsets outside the whole logical queue get PULL_OFFSET_MOVED. */
-function continuation(led: LedQueue, offset: number, read: SegmentRead): { code: number; next: number } {
+function nextPullPosition(led: LedQueue, offset: number, read: SegmentRead): { code: number; next: number } {
   const segment = segmentAt(led, offset)
   const index = led.readable.indexOf(segment)
   const nextStart = led.readable[index + 1]?.logicOffset

@@ -22,16 +22,16 @@ import { UserEditor } from '../items/user-editor.ts'
 import { isBefore, Rabbitmq3Policies } from './rabbitmq-3.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
-/** This many items are imported without a pause, so that clients see no exchange without its bindings. */
+/** How many items are imported before the first pause, so that clients see no exchange without its bindings. */
 const ATOMIC_ITEMS = { atStart: 5000, later: 1000 }
 
-/** Without a catalogue, this many users are checked and stored between two pauses. */
+/** Without a catalogue, the import stores this many users before it yields to the event loop. */
 const USERS_PER_STEP = 16
 
 const USER_SECTIONS = SECTIONS.filter(({ memoryKind }) => memoryKind === 'users')
 
 /** The error kinds that fail only one item. Any other error aborts the import. */
-const ITEM_FAULTS: readonly ErrorKind[] = [
+const ITEM_ERROR_KINDS: readonly ErrorKind[] = [
   'badBody',
   'invalidParameter',
   'noPermission',
@@ -125,12 +125,12 @@ export class DefinitionsImport {
     const versions = given.flatMap(({ version }) => version || [])
     this.#version = versions.find((version) => isBefore(version, 400)) ?? versions[0]
     if (given.some(({ hasMetadata }) => hasMetadata))
-      this.#target.ignored.note('the metadata in the definitions of one vhost')
+      this.#target.ignored.logOnce('the metadata in the definitions of one vhost')
     const policies = new Rabbitmq3Policies(
       given,
       this.#version,
       (item, reason) => this.#reportProblem('policies', { item, reason, isFailure: false }),
-      // At startup, keep policies as 0.12.0 imported them. A rewrite could activate another one that drops messages.
+      // At startup, keep existing policies unchanged: a rewrite could activate a policy that drops messages.
       (vhost, name, applyTo, isOperator) =>
         this.#importer.by === undefined &&
         this.#target.broker
@@ -178,7 +178,7 @@ export class DefinitionsImport {
     const { hasOnlyGuest, tables } = this.#target.accounts
     const names = userNamesIn(files)
     if (hasOnlyGuest && names.size > 0) names.add(GUEST.name)
-    tables.users.checkRoom([...names].filter((name) => !tables.users.get(name)).length)
+    tables.users.checkUserLimit([...names].filter((name) => !tables.users.get(name)).length)
   }
 
   *#checkingMemory(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
@@ -207,15 +207,15 @@ export class DefinitionsImport {
     try {
       return section.newBytesOf?.({ ...this.#target, fields, host }) ?? 0
     } catch (error) {
-      if (isItemFault(error)) return 0
+      if (isItemError(error)) return 0
       throw error
     }
   }
 
-  /** Stores each user together with its permissions. Without its topic permissions, it would have more rights. */
+  /** Stores each user and its permissions at once, because a user without topic permissions is unrestricted. */
   *#importingUsers(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
     const { copies, directory } = this.#target.accounts.tables
-    const size = directory.isShared ? USERS_PER_COMMIT : USERS_PER_STEP
+    const size = directory.isInCatalogue ? USERS_PER_COMMIT : USERS_PER_STEP
     const [parts, partByUser]: [Entry[][], Map<unknown, Entry[]>] = [[], new Map()]
     for (const entry of entriesOf(files, USER_SECTIONS)) {
       const user = entry[1].raw(entry[0] === USER_SECTIONS[0] ? 'name' : 'user')
@@ -296,7 +296,7 @@ export class DefinitionsImport {
     const { taken } = this.#report
     const note = (reason: string, isFailure = false): void => {
       const problem = { item: titleOf(section, fields, vhost), reason, isFailure }
-      // Always list conflicting queues, or `import --take` would move messages into them.
+      // Report a conflicting queue even beyond the report's limit, or `import --take` would move messages into it.
       if (isFailure && section.kind === 'queue' && this.#hasQueue(fields)) this.#report.problems.push(problem)
       else this.#reportProblem(section.name, problem)
     }
@@ -307,7 +307,7 @@ export class DefinitionsImport {
       if (unasked.length > 0) note(`no effect: ${firstFew(unasked).join(', ')}`)
     }
     const leave = (error: unknown): void => {
-      if (!isItemFault(error)) throw error
+      if (!isItemError(error)) throw error
       note(error.message, true)
     }
     try {
@@ -373,8 +373,8 @@ function* entriesOf(files: readonly Definitions[], sections: readonly Section[])
         yield [section, new WatchedFields(item as FastJsonObject, `${section.name}[${index}]`)]
 }
 
-function isItemFault(error: unknown): error is MqError {
-  return error instanceof MqError && ITEM_FAULTS.includes(error.kind)
+function isItemError(error: unknown): error is MqError {
+  return error instanceof MqError && ITEM_ERROR_KINDS.includes(error.kind)
 }
 
 function isSection(name: string): boolean {

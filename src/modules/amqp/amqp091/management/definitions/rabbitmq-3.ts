@@ -7,8 +7,8 @@ import { isTable, type Table, type Value } from '../../../model/types/table.ts'
 /** The sections of a definitions file by name. Their items are not validated yet. */
 type Lists = ReadonlyMap<string, readonly Table[]>
 
-/** Whether a policy must be imported without rewriting. */
-type IsKept = (vhost: string, name: string, applyTo: string, isOperator: boolean) => boolean
+/** Whether a policy must be imported as it is, instead of being rewritten from RabbitMQ 3's rules. */
+type SkipsRewrite = (vhost: string, name: string, applyTo: string, isOperator: boolean) => boolean
 
 type Warn = (item: string, reason: string) => void
 
@@ -36,16 +36,16 @@ export function isBefore(version: string | undefined, limit: number): boolean {
 export class Rabbitmq3Policies {
   readonly #version: string | undefined
   readonly #warn: Warn
-  readonly #isKept: IsKept
+  readonly #skipsRewrite: SkipsRewrite
   /** The virtual hosts named in RabbitMQ 3 definitions. */
   readonly #vhosts = new Set<Value | undefined>()
   readonly #hasExchangePolicies: boolean
 
-  constructor(files: readonly Lists[], version: string | undefined, warn: Warn, isKept: IsKept) {
+  constructor(files: readonly Lists[], version: string | undefined, warn: Warn, isKept: SkipsRewrite) {
     const all = (name: string): Table[] => files.flatMap((file) => file.get(name) ?? [])
     this.#version = version
     this.#warn = warn
-    this.#isKept = isKept
+    this.#skipsRewrite = isKept
     this.#hasExchangePolicies = all('policies').some(
       ({ definition }) => isTable(definition) && 'alternate-exchange' in definition,
     )
@@ -88,7 +88,7 @@ export class Rabbitmq3Policies {
     )
     if (!matched.some((type) => skipped.includes(type))) return [[name, fields]]
     const title = itemTitle(isOperator ? 'operator policy' : 'policy', name, nameIn(vhost))
-    if (this.#isKept(String(vhost), name, applyTo, isOperator)) {
+    if (this.#skipsRewrite(String(vhost), name, applyTo, isOperator)) {
       this.#warn(
         title,
         'it matches more queues than in RabbitMQ 3. To correct that, post the file to /api/definitions',

@@ -106,7 +106,8 @@ export const SECTIONS: readonly Section[] = [
     isGlobal: true,
     memoryKind: 'users',
     newBytesOf: (entry) => newPermissionBytes(entry, 'permissions'),
-    importEntry: (item) => item.users.permit(userOf(item), readPermission(item.vhostName(), item.fields)),
+    importEntry: (item) =>
+      item.users.setPermission(userOf(item), readPermission(item.vhostName(), item.fields)),
   },
   {
     name: 'topic_permissions',
@@ -124,7 +125,7 @@ export const SECTIONS: readonly Section[] = [
     importEntry({ fields, ignored }) {
       const name = fields.text('name')
       if (!CLUSTER_PARAMETERS.includes(name)) throw unsupported('global parameters')
-      ignored.note(`the global parameter ${name} in definitions`)
+      ignored.logOnce(`the global parameter ${name} in definitions`)
     },
   },
   {
@@ -176,7 +177,7 @@ function importVhost({ broker, fields, group, warn }: ImportItem): unknown {
     )
 }
 
-/** Only warns if the feature level is too low, because a failure would abort an upgraded broker's startup. */
+/** Imports a vhost's default delivery limit. A too low feature level only warns, so that startup continues. */
 function importDefaultLimit({ broker, fields, host, warn }: ImportItem): unknown {
   const value = fields.number('value')
   if (value !== -1 && value !== QUORUM_DELIVERY_LIMIT)
@@ -198,7 +199,7 @@ function importUser({ accounts, fields, leftUsers, users, warn }: ImportItem): v
   const name = fields.text('name')
   leftUsers.add(name)
   const credential = readCredential(fields)
-  const isNew = users.put(name, credential, tagsOf(fields))
+  const isNew = users.putUser(name, credential, tagsOf(fields))
   leftUsers.delete(name)
   if (isNew && !credential) warn('it has no password, so it can log in only with a certificate')
   if (name === GUEST.name && accounts.isGuestLocal)
@@ -217,9 +218,9 @@ function userOf({ fields, leftUsers, users }: ImportItem): string {
 function importTopicPermission(item: ImportItem): void {
   const { fields, vhostName, users } = item
   const [user, vhost] = [userOf(item), vhostName()]
-  // Deny all keys first, in case the patterns are invalid. No topic permission at all would allow every key.
-  users.permitTopic(user, { vhost, exchange: fields.text('exchange'), write: '(?!)', read: '(?!)' })
-  users.permitTopic(user, readTopicPermission(vhost, fields))
+  // Deny all routing keys first: if the real patterns are invalid, a missing permission would allow all keys.
+  users.setTopicPermission(user, { vhost, exchange: fields.text('exchange'), write: '(?!)', read: '(?!)' })
+  users.setTopicPermission(user, readTopicPermission(vhost, fields))
 }
 
 function importParameter(item: ImportItem): unknown {
@@ -234,7 +235,7 @@ function importParameter(item: ImportItem): unknown {
   throw unsupported(`parameters of ${component}`)
 }
 
-/** Imports only the known keys, so that a mirroring or federation policy keeps its limits. */
+/** Imports a policy without its unsupported keys, such as mirroring, so that its limits still apply. */
 function importPolicy(
   { fields, host, warn }: ImportItem,
   kind: 'policies' | 'operatorPolicies',
@@ -249,7 +250,7 @@ function importPolicy(
   const entries = Object.entries(policy.definition)
   const known = entries.filter(([key]) => SETTINGS.has(key))
   const unknown = Object.keys(policy.definition).filter((key) => !SETTINGS.has(key) && !key.startsWith('ha-'))
-  // A policy without known keys must still override lower-priority policies, which could drop messages.
+  // Give an emptied policy a harmless key, so that it still overrides policies that could drop messages.
   const definition =
     known.length === 0 && entries.length > 0 ? { 'queue-version': 2 } : Object.fromEntries(known)
   host()[kind].put({ ...policy, definition })
@@ -262,7 +263,7 @@ function importExchange(item: ImportItem): void {
   const { fields, host } = item
   const [{ exchanges }, name] = [host(), fields.text('name')]
   const exchange = readExchange(name, fields, true)
-  // Skip RabbitMQ's own log and event exchanges. A binding to a missing one is still reported.
+  // Skip RabbitMQ's built-in log and event exchanges. Bindings to them are still reported as problems.
   if (name.startsWith('amq.rabbitmq.')) return
   if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(exchange)
   warnOfTies(item, 'exchange', name)

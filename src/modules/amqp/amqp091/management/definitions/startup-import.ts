@@ -63,7 +63,7 @@ export class StartupImport {
       host: { log },
       scope,
     } = target.broker
-    // Wait for the catalogue check, because a new store with imported data could no longer join.
+    // Wait until the catalogue allows changes, because a store with imported data could no longer join it.
     while (!mayChange(target) && !scope.isClosed) await scope.sleep(CATALOGUE_POLL_MS)
     if (scope.isClosed) return
     // Import each file version once, so that a restart does not bring back items deleted cluster-wide.
@@ -71,7 +71,7 @@ export class StartupImport {
     const last = target.broker.feature(importedDigest)
     if (isOnce && last.get() === this.#digest) this.#files = undefined
     if (!this.#files) return
-    // All groups read the same file. A faster group without the AMQP port must not get the virtual hosts.
+    // Without an AMQP port, create the virtual hosts on the group that has `/`, which clients can reach.
     const group = this.#hasPort()
       ? undefined
       : target.broker.feature(amqpModel).vhostDirectory.otherGroupOf(DEFAULT_VHOST)

@@ -24,10 +24,10 @@ type GrantEdit = (before: VhostGrants) => Partial<VhostGrants>
 
 interface StagedUser {
   readonly isNew: boolean
-  /** The user's tags and permissions after the edits, as this broker sees them. */
+  /** The user's tags and permissions with the staged edits applied. */
   readonly grants: VhostGrants
   readonly hashes: PasswordHashes | undefined
-  /** The edits are applied again at the commit, so that they do not undo a concurrent change. */
+  /** The staged edits. They are reapplied to the current user at the commit, to keep concurrent changes. */
   readonly edits: readonly GrantEdit[]
 }
 
@@ -58,8 +58,8 @@ export class UserEditor {
     return grants && { name, hash: this.#shownHashOf(name), ...grants }
   }
 
-  /** @returns whether the user is new */
-  put(name: string, credential: Credential, tags: readonly string[]): boolean {
+  /** Creates or updates a user. @returns whether the user is new */
+  putUser(name: string, credential: Credential, tags: readonly string[]): boolean {
     checkUsername(name, true)
     if (tags.join().length > TAGS_LENGTH_MAX)
       throw new MqError('invalidParameter', `tags may have ${TAGS_LENGTH_MAX} characters`)
@@ -69,8 +69,8 @@ export class UserEditor {
     return !before
   }
 
-  /** @returns whether the permission is new */
-  permit(name: string, permission: VhostPermission): boolean {
+  /** Sets a user's permission in a virtual host. @returns whether the permission is new */
+  setPermission(name: string, permission: VhostPermission): boolean {
     for (const action of VHOST_ACTIONS) permissionPattern(permission[action])
     const before = this.#requireGrants(name, permission.vhost)
     const isReplaced = ({ vhost }: VhostPermission): boolean => vhost === permission.vhost
@@ -78,8 +78,8 @@ export class UserEditor {
     return !before.permissions.some(isReplaced)
   }
 
-  /** @returns whether the permission is new */
-  permitTopic(name: string, permission: TopicPermission): boolean {
+  /** Sets a user's topic permission for an exchange. @returns whether the permission is new */
+  setTopicPermission(name: string, permission: TopicPermission): boolean {
     const { exchange, read, vhost, write } = permission
     for (const source of [read, write]) permissionPattern(source, { username: name, vhost })
     const before = this.#requireGrants(name, vhost).topicPermissions
@@ -93,8 +93,8 @@ export class UserEditor {
   change(name: string, edit: GrantEdit): void {
     const { hasOnlyGuest, tables } = this.#target.accounts
     const before = this.#requireGrants(name)
-    // In a catalogue, stage even a no-op: a retry must wait for the brokers that the first request missed.
-    if ((tables.directory.isShared && !hasOnlyGuest) || !isDeepStrictEqual(edited(before, edit), before))
+    // With a catalogue, stage even an unchanged user, so that a retry reaches brokers that missed the change.
+    if ((tables.directory.isInCatalogue && !hasOnlyGuest) || !isDeepStrictEqual(edited(before, edit), before))
       this.#stage(name, edit)
   }
 
@@ -103,7 +103,7 @@ export class UserEditor {
     const { accounts, broker } = this.#target
     const { directory, users } = accounts.tables
     if (this.#changes.size === 0) return undefined
-    // The first stored user disables the built-in guest. Store guest too, so that a script using it can go on.
+    // Storing the first user disables the built-in `guest`, so store `guest` too: a script may be using it.
     if (accounts.hasOnlyGuest && !users.get(GUEST.name)) {
       const hashes = this.#changes.get(GUEST.name)?.hashes ?? {
         salted: saltedHashOf(GUEST.secret, broker.host.random),
@@ -114,7 +114,7 @@ export class UserEditor {
     this.#changes.clear()
     return directory[this.#administrator === undefined ? 'seed' : 'change'](
       [...changes.keys()],
-      (tables, name) => store(tables, name, changes.get(name) as StagedUser),
+      (tables, name) => storeUser(tables, name, changes.get(name) as StagedUser),
       reach,
     )
   }
@@ -134,7 +134,7 @@ export class UserEditor {
 
   #shownHashOf(name: string): SaltedHash | undefined {
     const { accounts, broker } = this.#target
-    // Give guest a hash, or a script that writes back what it has read would clear the password.
+    // Show a hash for `guest`, or a script that exports and reimports users would clear its password.
     if (accounts.principal(name) === GUEST) return saltedHashOf(GUEST.secret, broker.host.random)
     return this.#mayOverwrite(name) ? accounts.tables.users.get(name)?.hashes?.salted : undefined
   }
@@ -158,7 +158,7 @@ export class UserEditor {
     throw new MqError('invalidParameter', 'vhost_or_user_not_found')
   }
 
-  /** Whether the administrator may overwrite this user, because that gains no rights outside virtual hosts. */
+  /** Whether the administrator may overwrite a user: only if that gives no rights outside virtual hosts. */
   #mayOverwrite(name: string): boolean {
     const { accounts } = this.#target
     const { acls, users } = accounts.tables
@@ -190,7 +190,7 @@ export class UserEditor {
     const { accounts, broker, cluster } = this.#target
     const { copies, directory, users } = accounts.tables
     if (accounts.hasOnlyGuest && users.get(name)) throw otherProtocolUserError(name)
-    if (!(copies || directory.isShared) && cluster.nodes().length > 1)
+    if (!(copies || directory.isInCatalogue) && cluster.nodes().length > 1)
       throw new MqError(
         'invalidParameter',
         'the replicas of this broker would not get the user: give them all the same haSecret',
@@ -202,7 +202,7 @@ export class UserEditor {
   }
 }
 
-function store({ users }: UserTables, name: string, { edits, grants, hashes, isNew }: StagedUser): void {
+function storeUser({ users }: UserTables, name: string, { edits, grants, hashes, isNew }: StagedUser): void {
   const user = users.get(name)
   // The user was created or deleted concurrently, so the earlier checks do not apply.
   if (user ? isNew && !isVhostUser(user) : !isNew)

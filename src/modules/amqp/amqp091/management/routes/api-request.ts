@@ -41,8 +41,8 @@ const AUDITED_FIELDS = [
   'ackmode',
 ]
 
-/** Query parameters that are not logged as ignored: they work, or ask for what every response has anyway. */
-const QUERY_NAMES =
+/** The query parameters that are supported or harmless. Any other parameter is logged as ignored. */
+const KNOWN_QUERY_PARAMETERS =
   /^(page|page_size|pagination|name|use_regex|sort|sort_reverse|columns|if-empty|if-unused|report|disable_stats|enable_queue_totals)$/
 
 export interface ApiParts extends ManagementTarget {
@@ -115,7 +115,7 @@ export class ApiRequest implements Actor {
           .filter((host) => this.sees(host))
   }
 
-  /** Like `vhosts`, but a monitoring user gets all virtual hosts. */
+  /** The virtual host in the path, or else all that the user may see. A `monitoring` user sees all. */
   get monitoredVhosts(): VirtualHost[] {
     return this.hasRole('monitor') && !this.names.has('vhost')
       ? this.broker.feature(amqpModel).vhosts.all()
@@ -180,14 +180,14 @@ export class ApiRequest implements Actor {
 
   /** Logs a part of the request that has no effect. @param what such as `the field node` */
   logIgnored(what: string): void {
-    this.parts.ignored.note(`${what} of ${this.#routeName}`, { user: this.login.name })
+    this.parts.ignored.logOnce(`${what} of ${this.#routeName}`, { user: this.login.name })
   }
 
   /** Logs the body fields and query parameters that had no effect. Called after a success. */
   logUnused(): void {
     for (const name of this.#fields?.unreadFields() ?? []) this.logIgnored(`the field ${name}`)
     for (const [name, value] of this.query)
-      if (value !== 'false' && !QUERY_NAMES.test(name))
-        this.parts.ignored.note(`the parameter ${name} of the management API`)
+      if (value !== 'false' && !KNOWN_QUERY_PARAMETERS.test(name))
+        this.parts.ignored.logOnce(`the parameter ${name} of the management API`)
   }
 }

@@ -100,7 +100,7 @@ async function bindingOf(call: ApiRequest): Promise<Binding> {
   return foundOr404(await findBinding(call.broker.host.clock, bindings, { source, key: call.name('key') }))
 }
 
-/** Finds a binding by its key, without blocking. Like RabbitMQ, it accepts a key that is escaped only once. */
+/** Finds a binding by its routing key, in slices. As in RabbitMQ, the key may also be URL-escaped only once. */
 export async function findBinding(
   clock: Clock,
   bindings: Iterable<Binding>,

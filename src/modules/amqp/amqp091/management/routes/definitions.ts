@@ -10,7 +10,7 @@ import { DefinitionsImport, readDefinitions } from '../definitions/definitions-i
 import type { ApiRequest } from './api-request.ts'
 import { queryGroup, queryOtherGroups } from './other-groups.ts'
 import { productJson } from './overview.ts'
-import { json, longJson, NO_CONTENT } from './responses.ts'
+import { json, NO_CONTENT, streamedJson } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 /** The estimated memory of a parsed file, per byte and per JSON value. */
@@ -27,7 +27,7 @@ async function handleExport(call: ApiRequest): Promise<HttpResponse> {
   const lists = call.names.has('vhost')
     ? vhostDefinitions(call.host)
     : allDefinitions(call.vhosts, users, await queryOtherGroups(call))
-  return longJson({ rabbit_version: product.rabbitmq_version, ...product, ...lists })
+  return streamedJson({ rabbit_version: product.rabbitmq_version, ...product, ...lists })
 }
 
 async function runImport(call: ApiRequest, charge: ConnectionCharge): Promise<DefinitionsReport> {

@@ -5,7 +5,7 @@ import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { exchangeJson, readExchange } from '../items/topology-json.ts'
 import type { ApiRequest } from './api-request.ts'
 import { itemResponse, listInVhosts } from './listing.ts'
-import { created, foundOr404, NO_CONTENT } from './responses.ts'
+import { createdResponse, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const exchangeRoutes: readonly Route[] = [
@@ -22,7 +22,7 @@ export const exchangeRoutes: readonly Route[] = [
   route('PUT exchanges/:vhost/:exchange', 'management', (call) => {
     const exchange = readExchange(call.exchangeName(), call.fields())
     call.permit.checkDeclare('exchange', exchange.name, exchange.arguments)
-    return created(call.host.exchanges.declare(exchange))
+    return createdResponse(call.host.exchanges.declare(exchange))
   }),
   route('DELETE exchanges/:vhost/:exchange', 'management', (call) => {
     const { name } = exchangeOf(call)

@@ -12,7 +12,7 @@ import { fieldOf, isTable, type Table, type Value } from '../../../model/types/t
 import type { VirtualHost } from '../../../model/virtual-host.ts'
 import type { ApiRequest } from './api-request.ts'
 import { queryOtherGroups } from './other-groups.ts'
-import { ApiError, json, longJson } from './responses.ts'
+import { ApiError, json, streamedJson } from './responses.ts'
 
 const PAGE_SIZE_MAX = 500
 
@@ -21,7 +21,7 @@ interface Entry {
   readonly vhost: string
   readonly name: string
   row(): Table
-  /** Reads further fields from the disk. A list cannot be sorted by them. */
+  /** Reads the row's remaining fields from the disk. The list cannot be sorted by those fields. */
   read?: (() => Promise<Table> | undefined) | undefined
 }
 
@@ -94,7 +94,7 @@ async function pagedResponse(call: ApiRequest, entries: Iterable<Entry>): Promis
   }
   const order = { keyOf: sortKeyOf(call), isReversed: call.flag('sort_reverse') }
   if (!call.query.has('page'))
-    return longJson(
+    return streamedJson(
       await rowsOf(
         (await pageOf(clock, entries, { ...order, skip: 0, countMax: Number.POSITIVE_INFINITY })).items,
       ),
@@ -120,7 +120,7 @@ async function pagedResponse(call: ApiRequest, entries: Iterable<Entry>): Promis
       'page_out_of_range',
       `Page out of range, page: ${page} page size: ${size}, len: ${matchCount}`,
     )
-  return longJson({
+  return streamedJson({
     filtered_count: matchCount,
     item_count: items.length,
     items: await rowsOf(items),

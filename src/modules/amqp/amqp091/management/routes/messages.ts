@@ -15,11 +15,11 @@ import type { ApiRequest } from './api-request.ts'
 import { json, jsonInParts } from './responses.ts'
 import { type Route, route } from './route.ts'
 
-/** A get request ends after the message that reaches one of these limits. */
+/** Limits the messages that one HTTP get request returns. The message that reaches a limit is the last. */
 const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
 
 /** The chunk size for payloads. A multiple of 3, so that the Base64 chunks can be concatenated. */
-const PART_BYTES = 48 * 1024
+const PAYLOAD_CHUNK_BYTES = 48 * 1024
 
 /** One message in the response to a get request. */
 interface Row {
@@ -143,8 +143,8 @@ function* jsonChunksOf(rows: readonly Row[], allowsText: boolean): Iterable<stri
   for (const [index, { fields, payload }] of rows.entries()) {
     const isText = allowsText && isUtf8(payload)
     yield `${index > 0 ? ',' : ''}${JSON.stringify(fields).slice(0, -1)},"payload":"`
-    for (let at = 0; at < payload.length; at += PART_BYTES) {
-      const part = payload.subarray(at, at + PART_BYTES)
+    for (let at = 0; at < payload.length; at += PAYLOAD_CHUNK_BYTES) {
+      const part = payload.subarray(at, at + PAYLOAD_CHUNK_BYTES)
       yield isText
         ? JSON.stringify(decoder.decode(part, { stream: true })).slice(1, -1)
         : part.toString('base64')

@@ -29,7 +29,7 @@ async function append(call: ApiRequest): Promise<HttpResponse> {
   if (host.queues.typeOf(queue) === 'stream') throw new MqError('notSupported', 'the queue is a stream here')
   const [result, scan]: [StoredBatch, HeadScan] = [{ count: 0 }, new HeadScan()]
   try {
-    // Check the disk and the queue limit first, so that an empty batch finds out before anything is consumed.
+    // Check the disk and the queue limit even for an empty batch, which the importer sends as a probe.
     if (broker.queues.refusal !== undefined) throw new MqError('refused', broker.queues.refusal)
     if (!hasRoom(broker.queues, queue, new QueueMessage())) throw new MqError('refused', QUEUE_FULL_REASON)
     for (const message of readBatch(call.body)) {
@@ -48,7 +48,7 @@ async function append(call: ApiRequest): Promise<HttpResponse> {
   return json(result)
 }
 
-/** Whether the message fits. A full queue must not drop an old message for one that can stay in RabbitMQ. */
+/** Whether the queue has room for the message without dropping an older one. If not, it stays in RabbitMQ. */
 function hasRoom(engine: QueueEngine, queue: Queue, message: QueueMessage): boolean {
   const [{ bytesMax, countMax, overflow }, { ready, readyBytes }] = [
     engine.rulesOf(queue),

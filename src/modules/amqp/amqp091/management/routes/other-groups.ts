@@ -49,7 +49,7 @@ export async function queryGroup<Part>(
   )
 }
 
-/** Forwards a request for an item that any group may have. @returns the worst response other than 404 */
+/** Forwards a request to all other groups. @returns the response with the highest status other than 404 */
 export async function replyOfAny(call: ApiRequest): Promise<Reply | undefined> {
   const replies = await Promise.all(otherGroups(call).map((group) => forward(call, group)))
   return replies.filter(({ status }) => status !== 404).sort((one, other) => other.status - one.status)[0]

@@ -4,7 +4,7 @@ import type { Table } from '../../../model/types/table.ts'
 import { type PermissionKind, permissionsJson } from '../items/user-json.ts'
 import type { ApiRequest } from './api-request.ts'
 import { itemResponse, list } from './listing.ts'
-import { created, foundOr404, NO_CONTENT } from './responses.ts'
+import { createdResponse, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route, servedByAnyGroup } from './route.ts'
 
 export const permissionRoutes: readonly Route[] = [
@@ -22,17 +22,20 @@ export const permissionRoutes: readonly Route[] = [
     return list(call, foundOr404(rows.length > 0 && rows))
   }),
   route('PUT permissions/:vhost/:user', 'administrator', async (call) => {
-    const isNew = call.users.permit(call.name('user'), readPermission(call.name('vhost'), call.fields()))
+    const isNew = call.users.setPermission(
+      call.name('user'),
+      readPermission(call.name('vhost'), call.fields()),
+    )
     await call.users.commit()
-    return created(isNew)
+    return createdResponse(isNew)
   }),
   route('PUT topic-permissions/:vhost/:user', 'administrator', async (call) => {
-    const isNew = call.users.permitTopic(
+    const isNew = call.users.setTopicPermission(
       call.name('user'),
       readTopicPermission(call.name('vhost'), call.fields()),
     )
     await call.users.commit()
-    return created(isNew)
+    return createdResponse(isNew)
   }),
   route('DELETE permissions/:vhost/:user', 'administrator', (call) => revoke(call, 'permissions')),
   route('DELETE topic-permissions/:vhost/:user/:exchange?', 'administrator', (call) =>

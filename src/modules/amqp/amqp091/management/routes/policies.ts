@@ -4,7 +4,7 @@ import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { policyJson, readPolicy } from '../items/topology-json.ts'
 import type { Role } from './api-request.ts'
 import { itemResponse, listInVhosts } from './listing.ts'
-import { created, foundOr404, NO_CONTENT } from './responses.ts'
+import { createdResponse, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const policyRoutes: readonly Route[] = [
@@ -21,7 +21,7 @@ function routesOf(path: string, kind: 'policies' | 'operatorPolicies', role: Rol
       itemResponse(call, rowOf(call.host, foundOr404(call.host[kind].find(call.name('policy'))))),
     ),
     route(`PUT ${path}/:vhost/:policy`, role, (call) =>
-      created(call.host[kind].put(readPolicy(call.name('policy'), call.fields()))),
+      createdResponse(call.host[kind].put(readPolicy(call.name('policy'), call.fields()))),
     ),
     route(`DELETE ${path}/:vhost/:policy`, role, (call) => {
       foundOr404(call.host[kind].delete(call.name('policy')))

@@ -7,14 +7,14 @@ import { queueJson, readQueue } from '../items/topology-json.ts'
 import type { ApiRequest } from './api-request.ts'
 import { consumerRows } from './connections.ts'
 import { itemResponse, listInVhosts } from './listing.ts'
-import { created, foundOr404, NO_CONTENT } from './responses.ts'
+import { createdResponse, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 import { backlogJson, messageStats } from './statistics.ts'
 
-const HEAD_TIME = 'head_message_timestamp'
+const HEAD_TIMESTAMP_FIELD = 'head_message_timestamp'
 
-/** Limits the reads of first messages per request, because each can be a disk read. */
-const HEAD_LIMITS = { count: 1000, bytes: 16 * 1024 * 1024 }
+/** Limits how many queues' first messages one request reads for their timestamps, as each can be a disk read. */
+const HEAD_READ_LIMITS = { count: 1000, bytes: 16 * 1024 * 1024 }
 
 export const queueRoutes: readonly Route[] = [
   ...['GET queues/detailed', 'GET queues/:vhost?'].map((line) =>
@@ -40,7 +40,7 @@ export const queueRoutes: readonly Route[] = [
     const isNew = !call.host.queues.find(queue.name)
     call.permit.checkDeclare('queue', queue.name, queue.arguments)
     call.host.queues.declare(queue, call)
-    return created(isNew)
+    return createdResponse(isNew)
   }),
   route('DELETE queues/:vhost/:queue', 'management', (call) => {
     const { name } = queueOf(call)
@@ -61,19 +61,21 @@ export function queueOf(call: ApiRequest): Queue {
   return foundOr404(call.host.queues.find(call.name('queue')))
 }
 
-/** Returns a function that reads the timestamp of a classic queue's first message, within `HEAD_LIMITS`. */
+/** Returns a function that reads the timestamp of a classic queue's first message, within `HEAD_READ_LIMITS`. */
 function headReader(
   call: ApiRequest,
 ): ((host: VirtualHost, queue: Queue) => Promise<Table> | undefined) | undefined {
-  if (call.flag('disable_stats') || call.query.get('columns')?.includes(HEAD_TIME) === false) return undefined
+  if (call.flag('disable_stats') || call.query.get('columns')?.includes(HEAD_TIMESTAMP_FIELD) === false)
+    return undefined
   const { queues: engine } = call.broker
   const { vhosts } = call.broker.feature(amqpModel)
-  const left = { ...HEAD_LIMITS }
+  const left = { ...HEAD_READ_LIMITS }
   const read = async (queue: Queue): Promise<Table> => {
     const [{ message } = {}] = await engine.browse(queue, { skip: 0, countMax: 1, bytesMax: 1 })
     left.bytes -= message?.bodyBytes ?? 0
     return {
-      [HEAD_TIME]: (message && vhosts.formats.of(message.format).propertiesOf(message).timestamp) ?? null,
+      [HEAD_TIMESTAMP_FIELD]:
+        (message && vhosts.formats.of(message.format).propertiesOf(message).timestamp) ?? null,
     }
   }
   return ({ queues }, queue) => {

@@ -6,7 +6,7 @@ import { REPLY_BY_KIND } from '../../connection/refusal.ts'
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' }
 
 /** A long response is created and sent in chunks of this length, one per turn. */
-const PART_LENGTH = 64 * 1024
+const CHUNK_LENGTH = 64 * 1024
 
 /** Maps AMQP reply codes to an HTTP status and its `error` text. All other codes become 500. */
 const STATUSES: readonly (readonly [number, string, readonly ReplyName[]])[] = [
@@ -30,7 +30,7 @@ export class ApiError extends Error {
 
 export const NO_CONTENT: HttpResponse = { status: 204, headers: {} }
 
-export function created(isNew: boolean): HttpResponse {
+export function createdResponse(isNew: boolean): HttpResponse {
   return isNew ? { status: 201, headers: {} } : NO_CONTENT
 }
 
@@ -45,7 +45,7 @@ export function json(value: object, status = 200): HttpResponse {
 }
 
 /** Streams JSON in chunks, for a list of any length or an object with such lists. */
-export function longJson(value: object): HttpResponse {
+export function streamedJson(value: object): HttpResponse {
   return jsonInParts(jsonPiecesOf(value))
 }
 
@@ -54,7 +54,7 @@ export function jsonInParts(texts: Iterable<string>): HttpResponse {
   return { status: 200, headers: JSON_HEADERS, body: joinIntoChunks(texts) }
 }
 
-export function failure(thrown: unknown): HttpResponse {
+export function errorResponse(thrown: unknown): HttpResponse {
   const { error, message: reason, status } = apiErrorOf(thrown)
   const challenge = status === 401 && { 'www-authenticate': 'Basic realm="RabbitMQ Management"' }
   return { ...json({ error, reason }, status), headers: { ...JSON_HEADERS, ...challenge } }
@@ -91,7 +91,7 @@ function* jsonListPiecesOf(items: Iterable<unknown>): Iterable<string> {
 function* joinIntoChunks(texts: Iterable<string>): Iterable<string> {
   let part = ''
   for (const text of texts) {
-    if (part.length >= PART_LENGTH) {
+    if (part.length >= CHUNK_LENGTH) {
       yield part
       part = ''
     }

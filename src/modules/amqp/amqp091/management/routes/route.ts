@@ -4,7 +4,7 @@ import type { ApiRequest, Role } from './api-request.ts'
 interface RouteOptions {
   /** The audit log category. Default: `changes`, and no entry for a GET. */
   readonly audit?: 'changes' | 'messages'
-  /** Set if the response has the only copy of messages, so a failed sync must not replace it. Default: false. */
+  /** Whether the response has the only copy of consumed messages, and so is sent even if the sync fails. */
   readonly returnsMessages?: boolean
   /** Whether any broker group can respond. Default: the request goes to the group of the path's virtual host. */
   readonly isShared?: boolean

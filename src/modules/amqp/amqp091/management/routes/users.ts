@@ -2,7 +2,7 @@ import { MqError } from '../../../../../base/errors.ts'
 import { tagsOf } from '../items/json-input.ts'
 import { readCredential, userJson } from '../items/user-json.ts'
 import { itemResponse, list } from './listing.ts'
-import { created, foundOr404, NO_CONTENT } from './responses.ts'
+import { createdResponse, foundOr404, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const userRoutes: readonly Route[] = [
@@ -21,10 +21,10 @@ export const userRoutes: readonly Route[] = [
     const [fields, { accounts }] = [call.fields(), call.parts]
     if (!('tags' in fields.whole)) throw new MqError('invalidParameter', 'tags_not_present')
     const wasOpen = accounts.hasOnlyGuest
-    const isNew = call.users.put(call.name('user'), readCredential(fields), tagsOf(fields))
+    const isNew = call.users.putUser(call.name('user'), readCredential(fields), tagsOf(fields))
     await call.users.commit()
     if (wasOpen) for (const warning of accounts.warnings()) call.broker.host.log.warn({}, warning)
-    return created(isNew)
+    return createdResponse(isNew)
   }),
   route('DELETE users/:user', 'administrator', async (call) => {
     await call.users.delete([foundOr404(call.users.find(call.name('user'))).name])

@@ -15,13 +15,13 @@ import {
 import type { ApiRequest } from './api-request.ts'
 import { itemResponse, list } from './listing.ts'
 import { otherGroups, queryGroup } from './other-groups.ts'
-import { ApiError, created, NO_CONTENT } from './responses.ts'
+import { ApiError, createdResponse, NO_CONTENT } from './responses.ts'
 import { type Route, route, servedByAnyGroup } from './route.ts'
 import { backlogJson, backlogOf } from './statistics.ts'
 
 type Limits = VhostSettings['limits']
 
-const sharedRoutes = [
+const anyGroupRoutes = [
   route('PUT vhosts/:vhost', 'administrator', async (call) => {
     const { broker, login, users } = call
     const [name, fields] = [call.name('vhost'), call.fields()]
@@ -31,9 +31,9 @@ const sharedRoutes = [
     )
     const settings = { ...(group === undefined && VHOST_SETTING_DEFAULTS), ...given }
     const isNew = await broker.feature(amqpModel).vhostDirectory.put(name, () => settings, group)
-    if (isNew && !login.mayEnter(name)) users.permit(login.name, fullPermission(name))
+    if (isNew && !login.mayEnter(name)) users.setPermission(login.name, fullPermission(name))
     await users.commit('live')
-    return created(isNew)
+    return createdResponse(isNew)
   }),
   route('DELETE vhosts/:vhost', 'administrator', async ({ broker, vhostName }) => {
     if (broker.feature(amqpModel).vhostDirectory.settingsOf(vhostName)?.isProtected)
@@ -75,7 +75,7 @@ export const vhostRoutes: readonly Route[] = [
   route('GET vhosts/:vhost', 'administrator', async (call) =>
     itemResponse(call, await rowOf(call, call.host)),
   ),
-  ...sharedRoutes.map(servedByAnyGroup),
+  ...anyGroupRoutes.map(servedByAnyGroup),
 ]
 
 async function editLimits(

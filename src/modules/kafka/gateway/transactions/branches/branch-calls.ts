@@ -14,7 +14,7 @@ import {
 import type { LeaderParts } from '../../kafka-parts.ts'
 
 /** Timeout of a transaction call to another broker group. Clients retry their requests. */
-export const CALL_MS = 5000
+export const CALL_TIMEOUT_MS = 5000
 
 /** An item with the name of the broker group that owns it. */
 export type Owned<Item> = Item & { readonly owner: string }
@@ -41,7 +41,7 @@ export function additionsOf(
   return additions
 }
 
-/** A fencing token for an id's coordinator: its slot's epoch, then its log's leader epoch (31 bits). */
+/** The fencing token of a transaction coordinator: its slot's epoch, then its log's leader epoch (31 bits). */
 export function termOf({ broker, state }: LeaderParts, id: string): number {
   return state.slots.epochOf(id) * 2 ** 31 + Math.max(broker.history.epoch, 0)
 }
@@ -53,13 +53,13 @@ interface FromCoordinator {
 }
 
 export interface ExtendBranchRequest extends FromCoordinator, ProducerEpoch, TransactionAddition {
-  /** The branch's unique id. Undefined to begin a new branch. */
+  /** The unique id of the branch (a broker group's part of the transaction). Undefined to begin a new branch. */
   readonly stamp: number | undefined
   readonly sequence: number
   readonly timeoutMs: number
   /** Time since the transaction began. It is relative, because the clocks of broker groups can differ. */
   readonly ageMs: number
-  /** Whether the producer has aborted a transaction with branches in this epoch. */
+  /** Whether the producer has, in this epoch, aborted a transaction that spanned broker groups. */
   readonly hasAborted: boolean
 }
 
@@ -75,10 +75,10 @@ export function isBranchFailure(result: unknown): result is BranchFailure {
 const EXTENSION_RESULTS = ['stored', 'occupied', 'overtaken', ...BRANCH_FAILURES] as const
 
 export interface ExtendBranchResult {
-  /** `occupied` means that the older branch with this `stamp` must end before another begins. */
+  /** The outcome. `occupied` means that an older branch, identified by `stamp`, must end before a new one begins. */
   readonly result: (typeof EXTENSION_RESULTS)[number]
   readonly stamp: number
-  /** For the result `overtaken`: the highest sequence number that a call has used. */
+  /** Set if the call was refused as out of order (`overtaken`): the highest sequence number that a call has used. */
   readonly sequence?: number
 }
 
@@ -90,7 +90,7 @@ export interface PrepareRequest extends FromCoordinator {
 const VOTES = ['durable', 'stored', ...BRANCH_FAILURES] as const
 
 export interface Vote {
-  /** `stored` means as durable as an ordinary message, so a power loss can still undo the vote. */
+  /** The branch's vote. `stored` is only as durable as an ordinary message, so a power loss can still undo it. */
   readonly result: (typeof VOTES)[number]
 }
 
@@ -124,7 +124,7 @@ export const EXTEND = jsonCall<ExtendBranchRequest, ExtendBranchResult>(
 
 export const PREPARE = jsonCall<PrepareRequest, Vote>(CallCode.PREPARE, readPreparation, readVote)
 
-/** Like `PREPARE`, but waits until the branch's vote is durable, so it never responds with `stored`. */
+/** The two-phase commit's prepare call, in the variant that responds only when the branch's vote is durable. */
 export const PREPARE_DURABLY = jsonCall<PrepareRequest, Vote>(CallCode.SECURE, readPreparation, readVote)
 
 export const END = jsonCall<BranchOutcome, object>(CallCode.END, readOutcome, () => ({}))
@@ -135,7 +135,7 @@ export const ASK_OUTCOME = jsonCall<BranchName & { readonly id: string }, Branch
   readOutcome,
 )
 
-/** Like `END`, but responds only when the branch's end is durable. */
+/** The call that commits or aborts a branch, in the variant that responds only when that is durable. */
 export const END_DURABLY = jsonCall<BranchOutcome, object>(CallCode.SETTLE, readOutcome, () => ({}))
 
 function readOrigin(fields: JsonFields): FromCoordinator {

@@ -3,7 +3,7 @@ import { hasUnconfirmedBranches, type TransactionState } from '../../../model/tr
 import type { LeaderParts } from '../../kafka-parts.ts'
 import {
   ASK_OUTCOME,
-  CALL_MS,
+  CALL_TIMEOUT_MS,
   END,
   END_DURABLY,
   EXTEND,
@@ -59,7 +59,7 @@ export function serveBranches(parts: LeaderParts, scope: Scope): void {
   const atOnce = { awaitsCommit: false }
   // Confirm leadership before reporting a failure: a deposed leader lacks its successor's branches.
   const confirmLoss = async <Result extends ExtendBranchResult | Vote>(answer: Result): Promise<Result> => {
-    if (isBranchFailure(answer.result)) await peers.confirmLeadership(CALL_MS)
+    if (isBranchFailure(answer.result)) await peers.confirmLeadership(CALL_TIMEOUT_MS)
     return answer
   }
   const stops = [

@@ -13,7 +13,7 @@ import {
   ASK_OUTCOME,
   type BranchFailure,
   type BranchOutcome,
-  CALL_MS,
+  CALL_TIMEOUT_MS,
   type ExtendBranchRequest,
   type ExtendBranchResult,
   isBranchFailure,
@@ -53,7 +53,7 @@ export class Branches {
       )
         return { result: branchFailureOf(this.#parts, known, call.stamp), stamp: call.stamp }
       checkTerm(known, call.term)
-      // A failed call and its successor have the same sequence number, and can arrive in either order.
+      // Refuse a used sequence number: a failed call and the next one share it, and can arrive in either order.
       const { sequence = 0 } = known
       if (call.sequence <= sequence) return { result: 'overtaken', stamp: call.stamp, sequence }
       return this.#add(known, call)
@@ -64,13 +64,13 @@ export class Branches {
   async prepare({ id, sequence, stamp, term }: PrepareRequest, needsSync: boolean): Promise<Vote> {
     const { broker } = this.#parts
     const prepared = await this.#withBranch(id, async (known) => {
-      // The branch may be committed already, if the coordinator is a promoted slave that lacks its master's decision.
+      // The branch may be committed already: a coordinator that was promoted from slave can lack the commit record.
       if (known?.status === 'committed' && stampOf(known) === stamp) return known
       if (!known || !isIntact(this.#parts, known, { stamp, sequence }))
         return branchFailureOf(this.#parts, known, stamp)
       if (needsSync && known.branch?.isPrepared) return known
       checkTerm(known, term)
-      // Do not vote while the id's slot moves here: the move may be cancelled, and its rows would undo the vote.
+      // Do not vote while the id's slot is moving here, because importing the slot's state would overwrite the vote.
       if (isSlotMovingHere(this.#parts, id)) throw coordinatorMovingError(id)
       if (this.#transactions.lacksRecords(known)) {
         await this.#transactions.end(known, false)
@@ -92,11 +92,11 @@ export class Branches {
     const { id, producerId, stamp, status, term } = outcome
     return this.#withBranch(id, async (known) => {
       if (known?.status !== 'open' || stampOf(known) !== stamp || status === 'open') return
-      // Refuse aborts from a former leader, but only for a while, because terms can go back after a restore.
+      // Ignore an abort with an older term only until the branch is overdue, because a restore can lower the terms.
       const isOverdue = this.#transactions.nowMs - known.changedMs > known.timeoutMs + STALE_MS
       if (status === 'aborted' && !isOverdue) checkTerm(known, term)
       const epoch = Math.max(known.epoch, producerId === known.producerId ? outcome.epoch : 0)
-      // A promoted slave exempts a stamp from retirement for one epoch only, so renew it to avoid a false loss.
+      // Renew a stamp that survived a failover: it is valid for one epoch only, and would then look like data loss.
       const { producerIds } = this.#parts.state
       const isOutgrown = producerIds.isRetired({ ...known, epoch }) && !producerIds.isRetired(known)
       const next = { ...known, epoch, stamp: isOutgrown ? producerIds.nextStamp() : stamp }
@@ -114,7 +114,7 @@ export class Branches {
     logTransactionStep(this.#parts, outcome.id, 'end-durable')
   }
 
-  /** Asks the coordinator for an open branch's outcome. It does not resend all aborts, and may not know the branch. */
+  /** Asks the coordinator for an open branch's outcome, because the coordinator does not resend every abort. */
   async askOutcome(id: string): Promise<void> {
     const { peers, slots } = this.#parts.state
     const state = this.#transactions.all.get(id)
@@ -125,7 +125,7 @@ export class Branches {
         slots.ownerOf(id),
         ASK_OUTCOME,
         { id, owner: peers.own, stamp: stampOf(state) },
-        CALL_MS,
+        CALL_TIMEOUT_MS,
       ),
     )
   }
@@ -146,7 +146,7 @@ export class Branches {
     if (known?.status === 'open') return { result: 'occupied', stamp: stampOf(known) }
     const { producerIds } = this.#parts.state
     const last = known?.producerId === producerId ? known : undefined
-    // If records of an aborted transaction were lost, this epoch's sequence numbers have a gap.
+    // A producer that has sent in this epoch cannot continue after data loss: its sequence numbers would have a gap.
     const mayHaveSent = last?.epoch === epoch || call.hasAborted
     if (last && (last.epoch > epoch || (mayHaveSent && producerIds.isRetired(last)))) return LOST_RESULT
     const { nowMs } = this.#transactions
@@ -207,7 +207,7 @@ function coordinatorMovingError(id: string): MqError {
   return new MqError('busy', `the coordinator of transactional id ${id} is moving`)
 }
 
-/** @throws MqError busy if the branch has seen a newer coordinator than the one with this term */
+/** Fences an outdated coordinator. @throws MqError busy if the branch has seen a higher term */
 function checkTerm({ branch, id }: TransactionState, term: number): void {
   if (term < (branch?.term ?? 0)) throw new MqError('busy', `transactional id ${id} has a newer coordinator`)
 }

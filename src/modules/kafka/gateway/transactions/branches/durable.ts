@@ -5,7 +5,7 @@ import type { SlaveQuorum } from '../../../../../broker/topics/replication/confi
 
 const WAIT_MS_MAX = 4000
 
-/** How long to wait for slaves that are connected, but that no setting requires. */
+/** How long a durability wait includes connected slaves whose copy no setting requires. */
 const SLAVES_MS_MAX = 1000
 
 /**
@@ -16,17 +16,17 @@ const SLAVES_MS_MAX = 1000
  */
 export async function whenDurable(broker: Broker, minCopies = 1): Promise<void> {
   const kept = broker.store.copyRule?.whenKept?.()
-  const outcome = await (kept ? inTime(broker, kept) : syncedAndCopied(broker, minCopies))
+  const outcome = await (kept ? awaitWithTimeout(broker, kept) : syncedAndCopied(broker, minCopies))
   if (outcome !== 'stored') throw new MqError(outcome, 'the state of a Kafka transaction is not durable yet')
 }
 
-/** Whether producers are acknowledged before a sync, and without more copies than any stored record gets. */
+/** Whether producers get their ack before a disk sync, and `minCopies` requires no extra replicas. */
 export function acksBeforeSync({ confirmations, store }: Broker, minCopies = 1): boolean {
   const isUnsynced = store.copyRule?.isLazy ?? store.settings.flushDiskType === 'ASYNC_FLUSH'
   return isUnsynced && confirmations.copiesFor(minCopies) === confirmations.usualCopies
 }
 
-async function inTime({ scope }: Broker, kept: Promise<void>): Promise<AppendOutcome> {
+async function awaitWithTimeout({ scope }: Broker, kept: Promise<void>): Promise<AppendOutcome> {
   let outcome: AppendOutcome = 'flushTimeout'
   await scope.sleep(
     WAIT_MS_MAX,

@@ -12,7 +12,7 @@ import type { LeaderParts } from '../../kafka-parts.ts'
 import {
   type BranchFailure,
   type BranchOutcome,
-  CALL_MS,
+  CALL_TIMEOUT_MS,
   END,
   END_DURABLY,
   EXTEND,
@@ -66,7 +66,7 @@ export class Participants {
   ): Promise<Result> {
     return this.#transactions.exclusive(id, (state) => {
       this.#parts.state.slots.refuseUnlessServed(id)
-      // A branch can be left here after its coordinator was removed. It ends when it asks for its outcome.
+      // A branch of the same id can remain here from a removed coordinator. It ends when it next asks for its outcome.
       if (state?.status === 'open' && (state.branch || state.isCommitting))
         throw new MqError('busy', `the last transaction of ${id} has not ended yet`)
       return work(state?.branch ? undefined : state)
@@ -82,7 +82,7 @@ export class Participants {
     // Fail early while the store refuses writes, or each retry would leave an aborted branch with its markers.
     if (refusal !== undefined)
       return { participants: state.participants, failure: new MqError('notWritable', refusal) }
-    // Wait until the last decision is sent, so that the old branches usually end first. That saves two calls.
+    // Wait until the previous transaction's decision is sent, so that its branches end first. That saves two calls.
     await this.#unsentDecisions.get(state.id)
     const participants = new Map(state.participants.map((each) => [each.owner, each]))
     const others = [...additions].filter(([owner]) => owner !== this.#parts.state.peers.own)
@@ -114,7 +114,7 @@ export class Participants {
     return isBranchFailure(vote) ? vote : undefined
   }
 
-  /** Finishes the commit of a transaction that `isCommitting`. Its slot cannot move before, so need not be served. */
+  /** Finishes a commit that waits for durable votes. It needs no slot check: the slot cannot move until then. */
   complete(id: string): Promise<void> {
     return this.#transactions.exclusive(id, async (known) => {
       if (!known?.isCommitting) return
@@ -128,7 +128,7 @@ export class Participants {
     })
   }
 
-  /** Aborts a transaction whose branch failed. The producer sees that like a data loss or timeout at this group. */
+  /** Aborts a transaction whose branch failed. The producer gets the same error as for a local data loss or timeout. */
   async abort(state: TransactionState, cause: BranchFailure): Promise<void> {
     const { epoch, producerId } = state
     await this.#transactions.fence(cause === 'lost' ? { ...state, stamp: LOST_STAMP } : state, {
@@ -160,7 +160,7 @@ export class Participants {
   }
 
   /**
-   * Ends the branches of a fenced producer (`unfenced`). Call it within `coordinate`.
+   * Ends the branches that may still accept a fenced producer's records. Call it within `coordinate`.
    * @throws MqError if one of their broker groups does not confirm the end
    */
   async completeFence(state: TransactionState): Promise<TransactionState> {
@@ -169,7 +169,7 @@ export class Participants {
     return this.#transactions.change({ ...state, unfenced: undefined })
   }
 
-  /** Returns a branch's outcome. It first waits for a request that began the branch but has not stored that yet. */
+  /** Returns a branch's outcome, after waiting for any running request that may have begun the branch. */
   async outcomeFor(id: string, branch: BranchName): Promise<BranchOutcome> {
     const state = await this.#transactions.exclusive(id, async (known) => {
       this.#parts.state.slots.refuseUnlessServed(id)
@@ -194,7 +194,7 @@ export class Participants {
     )
     if (settled.length > 0)
       await this.#transactions.exclusive(id, async (known) => {
-        // Skip if a slot move or the next commit has begun meanwhile. Another run follows that.
+        // Stop if a slot move or the next commit has begun meanwhile, because either triggers another resend.
         if (!known || known.branch || known.isCommitting || !slots.isServed(id)) return
         await this.#transactions.change({
           ...known,
@@ -232,7 +232,7 @@ export class Participants {
   async #storeCommit(state: TransactionState): Promise<void> {
     const { commits = [], id, participants } = state
     logTransactionStep(this.#parts, id, 'voted')
-    // Forget older commits at the voting groups, because a vote also made their last branch's end durable.
+    // Forget the older commits of the broker groups that voted, because voting made those commits durable there.
     const kept = commits.filter(({ owner }) => !participants.some((each) => each.owner === owner))
     const added = participants.map(({ owner, stamp }) => ({ owner, stamp, isSettled: false }))
     await this.#transactions.end({ ...state, commits: [...kept, ...added] }, true)
@@ -303,7 +303,7 @@ export class Participants {
   /** Calls a broker group. @throws MqError messageIllegal; otherwise busy, so that clients retry here */
   async #call<Call, Result>(group: string, kind: PeerCall<Call, Result>, call: Call): Promise<Result> {
     try {
-      return await this.#parts.state.peers.call(group, kind, call, CALL_MS)
+      return await this.#parts.state.peers.call(group, kind, call, CALL_TIMEOUT_MS)
     } catch (error) {
       if (error instanceof MqError && error.kind === 'messageIllegal') throw error
       throw new MqError('busy', `${group} cannot take part in the transaction now: ${messageOf(error)}`)

@@ -1,6 +1,6 @@
 import type { LeaderParts } from '../../kafka-parts.ts'
 
-/** The steps of a transaction with branches, in order, for debug logs. `asking` occurs only after a long wait. */
+/** The steps of a transaction across broker groups, in order, for debug logs. `asking` follows only a long wait. */
 type TransactionStep =
   | 'extended'
   | 'recorded'

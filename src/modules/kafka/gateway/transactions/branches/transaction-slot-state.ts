@@ -34,11 +34,11 @@ export class TransactionSlotState implements SlotState {
 
   async prepare(moves: IdFilter): Promise<void> {
     await this.#transactions.whenIdle(moves)
-    // Finish these commits first: the coordinator's own part has no vote, and could time out as a branch.
+    // Finish running commits before the move, or their local part would become a branch that could time out.
     const committing = [...this.#transactions.all.values()].filter(
       ({ id, isCommitting }) => isCommitting && moves(id),
     )
-    await this.#forEach(committing, ({ id }) => participantsOf(this.#parts).complete(id))
+    await this.#forEachInBatches(committing, ({ id }) => participantsOf(this.#parts).complete(id))
     await whenDurable(this.#parts.broker)
   }
 
@@ -50,20 +50,20 @@ export class TransactionSlotState implements SlotState {
 
   importRows(rows: readonly SlotStateRow[]): Promise<void> {
     const transactions = this.#transactions
-    return this.#forEach(rows, async ({ id, text }) => {
+    return this.#forEachInBatches(rows, async ({ id, text }) => {
       const row = TRANSACTION_TABLE.read(JsonFields.ofFile(Buffer.from(text), 'a transactional id'))
-      // Loop, so that an earlier branch gets its markers before the id gets its next record.
+      // Loop, because the import may first have to end an earlier branch of the id, and write its markers.
       for (let isDone = false; !isDone; )
-        isDone = await transactions.exclusive(id, (known) => this.#receive(row, known))
+        isDone = await transactions.exclusive(id, (known) => this.#importTransaction(row, known))
     })
   }
 
-  /** Turns moved ids into branches. It writes a record for each, because a crash could restore a forgotten id. */
+  /** Turns the state of moved-away ids into branches. Each change is logged, or a crash could restore the old state. */
   async drop(moves: IdFilter): Promise<void> {
     const transactions = this.#transactions
     await transactions.whenIdle(moves)
     const states = [...transactions.all.values()].filter(({ branch, id }) => !branch && moves(id))
-    await this.#forEach(states, ({ id }) =>
+    await this.#forEachInBatches(states, ({ id }) =>
       transactions.exclusive(id, async (state) => {
         if (!state || state.branch) return
         const status = state.status === 'open' ? 'open' : 'aborted'
@@ -105,7 +105,7 @@ export class TransactionSlotState implements SlotState {
   }
 
   /** Imports one id. @returns false if it has only ended an earlier branch, and must be called again */
-  async #receive(row: TransactionState, known: TransactionState | undefined): Promise<boolean> {
+  async #importTransaction(row: TransactionState, known: TransactionState | undefined): Promise<boolean> {
     const { peers, slots } = this.#parts.state
     if (!isSlotMovingHere(this.#parts, row.id) && slots.ownerOf(row.id) !== peers.own)
       throw new MqError('refused', 'the move was cancelled')
@@ -141,7 +141,7 @@ export class TransactionSlotState implements SlotState {
   }
 
   /** Runs work in batches. It fails only after a whole batch has ended, so no work overlaps the move's next step. */
-  async #forEach<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
+  async #forEachInBatches<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
     for (let at = 0; at < items.length; at += BATCH_COUNT)
       for (const result of await Promise.allSettled(items.slice(at, at + BATCH_COUNT).map(work)))
         if (result.status === 'rejected') throw result.reason

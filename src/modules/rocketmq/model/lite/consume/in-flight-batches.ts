@@ -70,7 +70,7 @@ export class InFlightBatches {
       end: from,
       isReading: false,
     }
-    if (from === place.queue.end || flight.isReading || dueMsOf(flight) > clock.monoMs()) return
+    if (from === place.queue.end || flight.isReading || visibleAgainMsOf(flight) > clock.monoMs()) return
     this.#batches.set(key, flight)
     flight.isReading = true
     try {
@@ -185,7 +185,7 @@ export class InFlightBatches {
 
   #awaitVisible(flight: InFlightBatch): void {
     const { clock, freed, scope } = this.#parts
-    const leftMs = Math.ceil(dueMsOf(flight) - clock.monoMs())
+    const leftMs = Math.ceil(visibleAgainMsOf(flight) - clock.monoMs())
     flight.timer?.cancel()
     if (leftMs > 0)
       flight.timer = scope.after(Math.min(leftMs, DELIVERY_COUNT_TTL_MS), () => this.#awaitVisible(flight))
@@ -229,7 +229,7 @@ function leaseRecords(
     into.queues.push({ topic: place.topic, queueId: 0, startOffset, queueOffsets, consumedCounts })
 }
 
-function dueMsOf({ leases }: InFlightBatch): number {
+function visibleAgainMsOf({ leases }: InFlightBatch): number {
   let last = Number.NEGATIVE_INFINITY
   for (const { dueMs } of leases.values()) last = Math.max(last, dueMs)
   return last

@@ -54,7 +54,7 @@ export class LightPops {
     const { clock, polls } = this.#parts
     if (!subscriber) return
     subscriber.seenMs = clock.monoMs()
-    const hasUnseen = subscriber.clientId === ALL_CLIENTS && this.#addUnseen(subscriber, parent)
+    const hasUnseen = subscriber.clientId === ALL_CLIENTS && this.#markBacklogReady(subscriber, parent)
     let left = Math.min(subscriber.ready.size, TOPICS_PER_ATTEMPT_MAX)
     if (hasUnseen || left === TOPICS_PER_ATTEMPT_MAX) polls.wake(subscriberKeyOf(subscriber))
     for (const topic of subscriber.ready) {
@@ -65,8 +65,8 @@ export class LightPops {
     }
   }
 
-  /** Marks more lite topics with a backlog as ready for a wildcard group. @returns whether there may be more */
-  #addUnseen(subscriber: Subscriber, parent: string): boolean {
+  /** Marks more lite topics with unread messages as ready for a wildcard group. @returns whether there may be more */
+  #markBacklogReady(subscriber: Subscriber, parent: string): boolean {
     const family = this.#parts.index.familyOf(parent)
     subscriber.unseen ??= family.queues.values()
     for (
@@ -123,7 +123,7 @@ export class LightPops {
         if (slices.isDue()) await slices.pause()
       }
     } catch (error) {
-      // Return the messages found so far. The lite topic is ready again, so a later pop reports the error.
+      // Return the messages found so far. The failed lite topic stays ready, so a later pop reports the error.
       if (result.count === 0) throw error
     }
     if (result.count === 0) return false

@@ -20,7 +20,7 @@ export interface LightPullWaiter extends Omit<PullWaiter, 'pulled'> {
   pulled(result: LightPullResult): void
 }
 
-/** Serves pulls and offset queries (as `OffsetQueries`) for light queues. All throw as `LightIndex.locate`. */
+/** Serves pulls and offset queries for light queues. Methods throw the errors of `LightIndex.locate`. */
 export class LightPulls {
   readonly #parts: ConsumeParts
 
@@ -30,7 +30,7 @@ export class LightPulls {
 
   pull(request: PullRequest, waitMs: number, waiter: LightPullWaiter): void {
     const { commitOffset, group, queueOffset, subscription, topic } = request
-    const { queue } = this.#placeOf(request)
+    const { queue } = this.#locateQueue(request)
     if (!Number.isSafeInteger(queueOffset))
       throw new MqError('invalidParameter', `queueOffset must be an integer, got ${queueOffset}`)
     if (commitOffset >= 0 && commitOffset <= queue.end) this.commit(group, request, commitOffset)
@@ -47,29 +47,29 @@ export class LightPulls {
   }
 
   min(named: TopicQueue): number {
-    return this.#placeOf(named).queue.first
+    return this.#locateQueue(named).queue.first
   }
 
   max(named: TopicQueue): number {
-    return this.#placeOf(named).queue.end
+    return this.#locateQueue(named).queue.end
   }
 
   async byTime(named: TopicQueue, timeMs: number, boundary: TimeBoundary): Promise<number> {
     const { reader } = this.#parts
-    const { queue } = this.#placeOf(named)
+    const { queue } = this.#locateQueue(named)
     return boundary === 'LOWER'
       ? reader.offsetAt(queue, timeMs)
       : Math.max((await reader.offsetAt(queue, timeMs + 1)) - 1, 0)
   }
 
   earliestStoredMs(named: TopicQueue): Promise<number> {
-    const { queue } = this.#placeOf(named)
+    const { queue } = this.#locateQueue(named)
     return this.#parts.reader.storedMsAt(queue, queue.first)
   }
 
   /** @throws MqError notFound */
   consumerOffset(group: string, named: TopicQueue, isZeroAllowed: boolean): number {
-    const { family, queue } = this.#placeOf(named)
+    const { family, queue } = this.#locateQueue(named)
     const offset = family.offsetOf(group, queue.name)
     if (offset === undefined && (!isZeroAllowed || queue.first > 0)) throw noOffsetError(group, named)
     return offset ?? 0
@@ -78,7 +78,7 @@ export class LightPulls {
   /** @throws MqError invalidParameter, notWritable, and as `LightReader.admit` */
   commit(group: string, named: TopicQueue, offset: number): void {
     const { flights, index, reader } = this.#parts
-    const place = this.#placeOf(named)
+    const place = this.#locateQueue(named)
     const { family, queue, topic } = place
     reader.admit({ group, topic })
     if (!Number.isSafeInteger(offset) || offset < 0 || offset > queue.end)
@@ -99,7 +99,7 @@ export class LightPulls {
     const { reader } = this.#parts
     const { group, queueOffset } = request
     reader.admit(request, permit)
-    const place = this.#placeOf(request)
+    const place = this.#locateQueue(request)
     const { isBehind, queue } = place
     if (queueOffset < queue.first) return { status: 'OFFSET_TOO_SMALL', next: queue.first, queue }
     // The offset is past the end: the queue has expired and started over, or has lost its last entries.
@@ -133,7 +133,7 @@ export class LightPulls {
     throw new MqError('subscriptionNotExist', `group ${group} does not subscribe to ${topic}`)
   }
 
-  #placeOf({ queueId, topic }: TopicQueue): LocatedQueue {
+  #locateQueue({ queueId, topic }: TopicQueue): LocatedQueue {
     if (queueId !== 0)
       throw new MqError('invalidParameter', `a lite topic or LMQ has only queue 0, got ${queueId}`)
     return this.#parts.index.locate(topic)

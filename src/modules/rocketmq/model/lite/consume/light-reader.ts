@@ -15,7 +15,7 @@ import { type LightQueue, UNKNOWN_POSITION } from '../index/light-queue.ts'
 import type { LiteParts } from '../index/lite-parts.ts'
 import { copyForLightQueue } from '../light-record.ts'
 
-/** A response ends with the message that reaches one of these limits. */
+/** Limits of a pull or pop response. The message that reaches a limit is the last one included. */
 export const RESPONSE_LIMITS = { countMax: 32, bytesMax: 256 * 1024 } as const
 
 /** Maximum number of offsets that one read examines. */

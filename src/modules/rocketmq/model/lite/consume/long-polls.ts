@@ -49,7 +49,7 @@ export class LongPolls {
   readonly #all = new Set<WaitingPoll>()
   readonly #byKey = new MultiMap<string, WaitingPoll>()
   readonly #byConnection = new MultiMap<number, WaitingPoll>()
-  /** Each connection's last attempt. Attempts run one by one, so that each sees the memory that the others left. */
+  /** Each connection's latest read attempt. They run one at a time, so each sees the remaining response memory. */
   readonly #attempts = new WeakMap<object, Promise<void>>()
   #isStopped = false
 
@@ -112,11 +112,11 @@ export class LongPolls {
     const before = this.#attempts.get(connection) ?? Promise.resolve()
     this.#attempts.set(
       connection,
-      before.then(() => this.#withBlockLimit(this.#run(waiting))),
+      before.then(() => this.#limitBlockingTime(this.#run(waiting))),
     )
   }
 
-  #withBlockLimit(attempt: Promise<void>): Promise<void> {
+  #limitBlockingTime(attempt: Promise<void>): Promise<void> {
     const { scope, store } = this.#parts
     return store.tier ? scope.sleep(ATTEMPT_BLOCK_MS_MAX, attempt) : attempt
   }
@@ -142,14 +142,14 @@ export class LongPolls {
     const { isClosed, room } = poll.peer
     if (isClosed || !this.#all.has(waiting)) return true
     if (this.#isStopped) throw shuttingDown()
-    if (!waiting.hasRoom && room?.isTight && this.#awaitsRoom(waiting)) return false
+    if (!waiting.hasRoom && room?.isTight && this.#waitsForMemory(waiting)) return false
     waiting.hasRoom = false
     if (await poll.attempt()) return true
     if (isLast) poll.missed(isFull)
     return isLast
   }
 
-  #awaitsRoom(waiting: WaitingPoll): boolean {
+  #waitsForMemory(waiting: WaitingPoll): boolean {
     waiting.isDeferred =
       waiting.poll.peer.room?.defers(0, () => {
         Object.assign(waiting, { hasRoom: true, isDeferred: false })

@@ -21,7 +21,7 @@ export interface Subscriber {
   readonly topics: Set<string>
   /** The lite topics that may have messages for this subscriber. */
   readonly ready: Set<string>
-  /** For `ALL_CLIENTS`: the lite topics that no pop has examined yet. Undefined: all of them. */
+  /** For a wildcard group: iterator over the lite topics that no pop has examined yet. Undefined: none was examined. */
   unseen?: Iterator<LightQueue> | undefined
   /** Monotonic time of its last request. */
   seenMs: number

@@ -35,7 +35,7 @@ export async function expire(
     if (indexer.isStopped) return
     const { end, lastMs, name } = queue
     const first = queue.offsetFrom(floor)
-    // Keep a queue that was created during this pass, because `awaited` may lack it.
+    // Keep a queue created during this pass: the list of queues with unindexed messages (`awaited`) predates it.
     const isNew = queue.positionAt(queue.first) >= endPosition
     if (isIdle(queue) && !isNew && !awaited?.has(queue)) indexer.deleteQueue(name)
     else if (first > queue.first) family.change(['q', name, first, lastMs, end, []])
@@ -43,7 +43,7 @@ export async function expire(
   }
 }
 
-/** Returns a log position before which all indexed messages have expired. Never passes a message indexed later. */
+/** Returns a log position before which all indexed messages have expired, and no message still awaits indexing. */
 async function expiredEndOf(store: LiteParts['store'], { family, sources }: Indexer): Promise<number> {
   const lastPositions = sources.map(({ key }) => family.marks.get(key)?.[1] ?? UNKNOWN_POSITION)
   let floor = family.endPosition

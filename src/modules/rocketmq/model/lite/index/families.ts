@@ -9,7 +9,7 @@ export const LMQ_FAMILY = ''
 const MEMORY_FRACTION = 2 / 3
 const BYTES_MAX = 1024 ** 3
 
-/** Memory limit factors. Confirmed messages get a reserve, so they are still indexed when new sends are refused. */
+/** Factors on the index's memory limit. Already confirmed messages may exceed it, so that they are still indexed. */
 const LIMIT_FACTORS = { new: 1, confirmed: 9 / 8 } as const
 
 /** The index of all light queues, by family. The queue engine's journal stores it in every broker role. */

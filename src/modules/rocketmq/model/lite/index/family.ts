@@ -5,8 +5,8 @@ import { LightQueue } from './light-queue.ts'
 export type IndexProgress = [next: number, lastPosition: number]
 
 /**
- * An index change, stored in the journal as JSON after the family id. Without its last fields, it deletes its item.
- * `steps` are the deltas between the log positions from offset `from` on.
+ * An index change, journaled as JSON after the family id. The short form of each kind deletes the item. `steps` are the
+ * deltas between the log positions from offset `from` on.
  */
 export type IndexChange =
   | [kind: 'q', name: string, first: number, lastMs: number, from: number, steps: number[]]

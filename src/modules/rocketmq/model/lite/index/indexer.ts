@@ -30,14 +30,14 @@ interface IndexerParts extends LiteParts {
  */
 export class Indexer {
   readonly family: LightQueueFamily
-  /** True until the indexer first reaches the end of the log. Until then, clients may know higher offsets. */
+  /** True until the indexer first reaches the log's end. Until then, clients may have offsets not yet in the index. */
   isBehind = true
   isStopped = false
   readonly #parts: IndexerParts
   readonly #slices: WorkSlices
-  readonly #followed = new Map<string, QueueFollower & { readonly source: IndexSource }>()
+  readonly #followedTopics = new Map<string, QueueFollower & { readonly source: IndexSource }>()
   /** Topics that may have queues that the indexer does not follow yet. */
-  readonly #unopened = new Set<Topic>()
+  readonly #topicsToOpen = new Set<Topic>()
   /** The consume queues that have unread or not yet indexed messages. */
   readonly #activeSources = new Set<IndexSource>()
   #isRunning = false
@@ -50,17 +50,17 @@ export class Indexer {
   }
 
   get sources(): IndexSource[] {
-    return Array.from(this.#followed.values(), ({ source }) => source)
+    return Array.from(this.#followedTopics.values(), ({ source }) => source)
   }
 
   /** Whether `sources` covers all queues of the followed topics. */
   get isComplete(): boolean {
-    return this.#unopened.size === 0
+    return this.#topicsToOpen.size === 0
   }
 
   /** Starts indexing a topic. Call it again when the topic gets more queues. */
   follow(topic: Topic): void {
-    this.#unopened.add(topic)
+    this.#topicsToOpen.add(topic)
     void this.#run()
   }
 
@@ -82,7 +82,7 @@ export class Indexer {
     return found
   }
 
-  /** Deletes a light queue, and wakes waiting pulls before a new queue of that name can reach their offset. */
+  /** Deletes a light queue, and wakes its waiting pulls, whose offsets would be wrong for a new queue of that name. */
   deleteQueue(name: string): void {
     this.family.change(['q', name])
     this.#parts.changed(name)
@@ -108,15 +108,15 @@ export class Indexer {
           log.warn({ error: messageOf(error) }, 'could not index lite topics or LMQs; retrying')
         await scope.sleep(RETRY_MS)
       }
-    } while (!this.isStopped && !scope.isClosed && this.#activeSources.size + this.#unopened.size > 0)
+    } while (!this.isStopped && !scope.isClosed && this.#activeSources.size + this.#topicsToOpen.size > 0)
     this.isBehind = false
     this.#isRunning = false
   }
 
   async #openAll(): Promise<void> {
-    for (const topic of this.#unopened) {
+    for (const topic of this.#topicsToOpen) {
       if (!this.isStopped && !topic.isDeleted) this.#open(topic)
-      this.#unopened.delete(topic)
+      this.#topicsToOpen.delete(topic)
       if (this.#slices.isDue()) await this.#slices.pause()
     }
   }
@@ -136,7 +136,7 @@ export class Indexer {
     const count = Math.max(topic.readQueueNums, topic.config.writeQueueNums, topic.queues.queues.length)
     for (let queueId = 0; queueId < count; queueId++) {
       const key = `${idOf(topic)} ${queueId}`
-      if (this.#followed.has(key)) continue
+      if (this.#followedTopics.has(key)) continue
       const view = views.of(store.queues.queue(topic.queues, queueId), 'log', 'uncommitted')
       const source = new IndexSource(key, topic, view, this.family.marks.get(key)?.[0] ?? 0)
       const changed = (): void => {
@@ -144,16 +144,16 @@ export class Indexer {
         void this.#run()
       }
       const follower = { source, changed }
-      this.#followed.set(key, follower)
+      this.#followedTopics.set(key, follower)
       watches.follow(view.queue, follower)
       changed()
     }
   }
 
   #close(source: IndexSource): void {
-    const follower = this.#followed.get(source.key)
+    const follower = this.#followedTopics.get(source.key)
     if (follower) this.#parts.watches.unfollow(source.view.queue, follower)
-    this.#followed.delete(source.key)
+    this.#followedTopics.delete(source.key)
     this.#activeSources.delete(source)
     if (!this.isStopped && this.family.marks.has(source.key)) this.family.change(['m', source.key])
   }

@@ -35,7 +35,7 @@ export interface LocatedQueue {
   readonly family: LightQueueFamily
   /** The light queue; an empty one if it does not exist. */
   readonly queue: LightQueue
-  /** Whether the index is still catching up with the log, so that clients may know higher offsets. */
+  /** Whether the index is still catching up with the log. Clients may then have offsets beyond the queue's end. */
   readonly isBehind: boolean
 }
 
@@ -43,7 +43,7 @@ export interface LocatedQueue {
 export class LightIndex {
   readonly families: LightQueueFamilies
   readonly #parts: LiteParts
-  readonly #changed: (topic: string) => void
+  readonly #onQueueChanged: (topic: string) => void
   /** The indexers by parent topic. The LMQ indexer has the key undefined. */
   readonly #indexers = new Map<Topic | undefined, Indexer>()
   #watches: QueueWatches | undefined
@@ -52,14 +52,14 @@ export class LightIndex {
   constructor(parts: LiteParts, changed: (topic: string) => void) {
     const { engine, topics } = parts
     this.#parts = parts
-    this.#changed = changed
+    this.#onQueueChanged = changed
     this.families = new LightQueueFamilies(parts)
     engine.listen({ serving: () => this.#start(), reset: () => this.stop() })
     topics.follow((configs) => {
       if (engine.isServing)
         for (const { topicName } of configs) this.#updateIndexersFor(topics.get(topicName))
     })
-    topics.followRemovals((topic) => this.#drop(topic))
+    topics.followRemovals((topic) => this.#dropTopic(topic))
   }
 
   /** Whether a name refers to a light queue. An ordinary topic with the same name as an LMQ hides that LMQ. */
@@ -126,7 +126,7 @@ export class LightIndex {
 
   #start(): void {
     const { settings, topics } = this.#parts
-    if (settings.enableLmq) this.#ensure(undefined)
+    if (settings.enableLmq) this.#ensureIndexer(undefined)
     for (const topic of topics.all()) this.#updateIndexersFor(topic)
     const used = new Set(Array.from(this.#indexers.values(), ({ family }) => family))
     for (const [id, family] of this.families.all)
@@ -135,21 +135,21 @@ export class LightIndex {
 
   #updateIndexersFor(topic: Topic | undefined): void {
     if (!topic) return
-    if (isLiteParent(topic.config) && isProducerTopic(topic)) this.#ensure(topic).follow(topic)
-    else this.#drop(topic)
-    if (this.#feedsLmqs(topic)) this.#ensure(undefined).follow(topic)
+    if (isLiteParent(topic.config) && isProducerTopic(topic)) this.#ensureIndexer(topic).follow(topic)
+    else this.#dropTopic(topic)
+    if (this.#feedsLmqs(topic)) this.#ensureIndexer(undefined).follow(topic)
   }
 
   #feedsLmqs(topic: Topic): boolean {
     return this.#parts.settings.enableLmq && isProducerTopic(topic)
   }
 
-  #drop(topic: Topic): void {
+  #dropTopic(topic: Topic): void {
     this.#indexers.get(topic)?.stop()
     if (this.#indexers.delete(topic) && this.#parts.engine.isServing) this.families.delete(idOf(topic))
   }
 
-  #ensure(parent: Topic | undefined): Indexer {
+  #ensureIndexer(parent: Topic | undefined): Indexer {
     const { families } = this
     if (!this.#watches) {
       this.#watches = new QueueWatches(this.#parts)
@@ -161,7 +161,7 @@ export class LightIndex {
         ...{ ...this.#parts, families, watches: this.#watches },
         family: families.of(parent ? idOf(parent) : LMQ_FAMILY),
         namesOf: parent ? liteTopicsOf : lmqsOf,
-        changed: (name) => this.#changed(parent ? lightNameOf(parent.name, name) : name),
+        changed: (name) => this.#onQueueChanged(parent ? lightNameOf(parent.name, name) : name),
       })
     this.#indexers.set(parent, indexer)
     return indexer
@@ -175,7 +175,7 @@ export class LightIndex {
   }
 }
 
-/** Excludes system, retry and dead-letter topics: their copies keep the properties, and would be indexed again. */
+/** Whether producers send to this topic. Copies in system, retry and dead-letter topics must not be indexed again. */
 function isProducerTopic({ name }: Topic): boolean {
   return !isSystemTopic(name) && groupOfTopic(name) === undefined
 }

@@ -2,7 +2,7 @@
 export const UNKNOWN_POSITION = -1
 
 /** Lists up to this length are copied to grow: `push` reserves 16 more entries, too much for a million lists. */
-const EXACT_LENGTH_MAX = 16
+const COPY_GROWTH_LENGTH_MAX = 16
 
 /** A lite topic or LMQ: a list of log positions of messages in ordinary topics, with offsets counted from 0. */
 export class LightQueue {
@@ -37,7 +37,7 @@ export class LightQueue {
     else this.#positions[offset - this.first] = position
   }
 
-  /** Drops the messages before `first`. A lower offset means a new queue, after a deletion that the journal lost. */
+  /** Sets the first offset, and drops earlier messages. Drops all if the offset fell: the queue was recreated. */
   beginAt(first: number): void {
     if (first !== this.first)
       this.#positions = first > this.first ? listOf(this.#positions).slice(first - this.first) : []
@@ -57,7 +57,7 @@ function listOf(positions: number[] | number): number[] {
 
 function withPosition(positions: number[] | number, position: number): number[] | number {
   const list = listOf(positions)
-  if (list.length < EXACT_LENGTH_MAX) return list.length === 0 ? position : list.concat(position)
+  if (list.length < COPY_GROWTH_LENGTH_MAX) return list.length === 0 ? position : list.concat(position)
   list.push(position)
   return list
 }

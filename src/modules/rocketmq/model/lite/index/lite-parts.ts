@@ -39,5 +39,5 @@ export interface LiteParts {
   readonly engine: QueueEngine
 }
 
-/** The kinds under which lite topics store their `Definitions` in the queue engine's journal. */
+/** Type codes of the entries that lite topics store in the queue engine's journal: index changes and subscriptions. */
 export const DefinitionKind = { INDEX: 50, SUBSCRIPTION: 51 } as const

@@ -20,9 +20,9 @@ export interface PopQueueState {
    * @returns the removed check points
    */
   refused(point: PopCheckPoint): PopCheckPoint[]
-  /** Called for a check point that is only in memory or not durable yet. The group's offset must not pass it. */
+  /** Called for a check point that is only in memory or not durable yet. The group's offset must stay at its start. */
   unlogged(point: PopCheckPoint): void
-  /** Lets the group's offset advance to `offset`: the start of the first unlogged check point, or infinity. */
+  /** Lets the group's offset advance to `offset`: the start of the first non-durable check point, or infinity. */
   commitUpTo(offset: number): void
 }
 
@@ -42,7 +42,7 @@ export class PopCheckPoint implements PopCheckPointBody {
   clockSetByMs = 0
   /** Offset of the check point in the revive log. -1 until it is stored. */
   reviveOffset = -1
-  /** Connection of the member that holds the messages. -1 if unknown, or after an invisible time change. Not stored. */
+  /** Connection of the consumer that holds the messages; not stored. -1 if unknown, or the invisible time changed. */
   connectionId = -1
   readonly #states: Uint8Array
   #openCount: number

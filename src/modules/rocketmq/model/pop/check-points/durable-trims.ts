@@ -1,4 +1,4 @@
-/** A trim waits for slaves at most this long, and for at most this many new records, which a restart must read. */
+/** A revive log trim waits for slaves at most this long, and for at most this many records, to keep restarts fast. */
 const SLAVE_WAIT_MS_MAX = 5 * 60_000
 const SLAVE_WAIT_RECORDS_MAX = 65_536
 
@@ -12,8 +12,8 @@ export interface Trim {
 }
 
 /**
- * Delays each trim of the revive log until the records before it are durable. If a power loss drops a retry or a newer
- * check point, the restart needs the older one. So does a promoted slave, which gets the offsets before the log.
+ * Delays each trim of the revive log until the records before it are durable and replicated. If a power loss or
+ * failover drops a retry or a newer check point, recovery still needs the older check point.
  */
 export class DurableTrims {
   #waiting: Trim | undefined

@@ -8,10 +8,10 @@ import type { Arrivals } from '../../../../../store/consume-queue/arrivals.ts'
 import type { InFlight } from './in-flight.ts'
 import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 
-/** Extra wait for acks: RocketMQ's timer delivers them when the check point is due, some slightly later. */
+/** Extra time to wait for an imported check point's acks, which RocketMQ's timer may deliver after the check point. */
 const ACK_WAIT_MS = 3000
 
-interface ForeignCheckPointsParts {
+interface RocketmqCheckPointParts {
   readonly topics: TopicTable
   readonly offsets: ConsumerOffsets
   readonly arrivals: Arrivals
@@ -27,12 +27,12 @@ interface ForeignCheckPointsParts {
  * delivers them to the revive log when they are due. If RocketMQ has never used the store, the
  * revive topic is not in the topic table, and there is nothing to import.
  */
-export class ForeignCheckPoints {
-  readonly #parts: ForeignCheckPointsParts
+export class RocketmqCheckPoints {
+  readonly #parts: RocketmqCheckPointParts
   /** Next offset to read, by revive queue id. */
   readonly #next = new Map<number, number>()
 
-  constructor(parts: ForeignCheckPointsParts) {
+  constructor(parts: RocketmqCheckPointParts) {
     this.#parts = parts
   }
 

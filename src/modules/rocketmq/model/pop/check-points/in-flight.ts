@@ -3,7 +3,7 @@ import type { GroupTopicState } from '../../../../../broker/topics/offsets/consu
 import { PopCheckPoint } from './check-point.ts'
 import { PopQueue, type TakenMessages } from './pop-queue.ts'
 
-/** Precision of deadlines. */
+/** Granularity of the redelivery deadlines of popped messages. */
 export const DUE_TICK_MS = 100
 
 /** A group may always hold this many unacknowledged messages per queue, however scarce memory is. */
@@ -29,8 +29,8 @@ export class InFlight {
   readonly #deadlines = new DeadlineBuckets<PopCheckPoint>(DUE_TICK_MS)
   /** The stored check points, in revive log order. */
   #recorded: StoredCheckPoint[] = []
-  /** Messages per pop, averaged over about as many pops as are in flight. */
-  #meanCount = 0
+  /** Moving average of the number of messages per pop, for the memory estimate. */
+  #meanMessagesPerPop = 0
 
   /** Whether no message is in flight. */
   get isEmpty(): boolean {
@@ -38,7 +38,7 @@ export class InFlight {
   }
 
   get memoryBytes(): number {
-    return this.#deadlines.count * (CHECK_POINT_BYTES + Math.ceil(this.#meanCount) * MESSAGE_BYTES)
+    return this.#deadlines.count * (CHECK_POINT_BYTES + Math.ceil(this.#meanMessagesPerPop) * MESSAGE_BYTES)
   }
 
   /** Returns the state of a group's pops in a queue. */
@@ -76,11 +76,11 @@ export class InFlight {
     return this.#queues.get(offsets)?.get(queueId)
   }
 
-  /** Makes messages invisible. `recorded`, `refused` or `UnloggedPops.take` must follow. */
+  /** Makes popped messages invisible, and returns their check point. The caller must report whether it was stored. */
   take(queue: PopQueue, taken: TakenMessages): PopCheckPoint {
     const point = queue.take(taken)
     this.#deadlines.add(point, point.dueMs)
-    this.#meanCount += (taken.queueOffsets.length - this.#meanCount) / this.#deadlines.count
+    this.#meanMessagesPerPop += (taken.queueOffsets.length - this.#meanMessagesPerPop) / this.#deadlines.count
     return point
   }
 
@@ -230,7 +230,7 @@ export class InFlight {
     )
   }
 
-  /** Replaces earlier check points of the same messages. This needs no record: the newer check point implies it. */
+  /** Makes a check point replace earlier ones for the same messages. Recovery infers this, so no record is written. */
   replace(point: PopCheckPoint): void {
     const { holders } = point.queue
     for (const offset of point.queueOffsets) {

@@ -8,7 +8,7 @@ interface PopHistory {
   end: number
   /** End offset of the messages that were popped before the restart. */
   readonly poppedEnd: number
-  /** Number of gaps in the revive log that have been handled for this queue. */
+  /** Number of revive log gaps (missing records) that were already checked for lost pops of this queue. */
   gapCount: number
   /** Messages at or after `end` that were acknowledged. */
   readonly settled: RangeSet
@@ -50,7 +50,7 @@ export class LostPops {
     const end = (queueOffsets.at(-1) ?? -1) + 1
     if (end <= trail.end) return
     trail.end = end
-    // A check point with one message may only renew a message of the missing check point, so keep the gap open.
+    // Only a check point with several messages closes the gap: a single one may just renew a message of the lost one.
     if (queueOffsets.length > 1) trail.gapCount = this.#gapCount
   }
 
@@ -71,7 +71,7 @@ export class LostPops {
     )
   }
 
-  /** Yields the missing offsets of each queue, in ascending order. After a compaction, most may have no message. */
+  /** Yields each queue's offsets whose check point is lost, ascending. After compaction most may have no message. */
   *all(): Generator<[queue: PopQueue, ranges: readonly Range[]]> {
     for (const [queue, trail] of this.#histories) {
       markLostUpTo(trail, trail.poppedEnd)
@@ -80,7 +80,7 @@ export class LostPops {
   }
 }
 
-/** Marks the messages between `trail.end` and this offset as lost, except acknowledged ones. */
+/** Marks the messages from the end of the known pops up to `offset` as lost, except acknowledged ones. */
 function markLostUpTo(trail: PopHistory, offset: number): void {
   for (const range of trail.settled.outside({ from: trail.end, end: offset })) trail.lost.add(range)
 }

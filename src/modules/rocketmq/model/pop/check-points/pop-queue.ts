@@ -37,19 +37,19 @@ export class PopQueue implements PopQueueState {
   /** Check points that the revive log has not stored yet, oldest first. */
   #unrecorded: UnrecordedCheckPoint[] = []
   #unloggedFrom = Number.POSITIVE_INFINITY
-  /** Offset to which a client or admin moved the group, past all popped messages. Unlogged pops never rewind it. */
+  /** Offset to which a client or admin moved the group, past all popped messages. Commits never go below it. */
   #skippedEnd = 0
   /** The offset range in which the group may hold popped messages (`GroupTopicState.popRanges`). */
-  #range: PopRange | undefined
-  /** The next start of `#range`, and the revive log's end when the group was at that offset. */
-  #nextFrom: { readonly offset: number; readonly reviveEnd: number } | undefined
+  #heldRange: PopRange | undefined
+  /** Future start of the range of held messages; applies once the revive log is trimmed up to `reviveEnd`. */
+  #nextRangeStart: { readonly offset: number; readonly reviveEnd: number } | undefined
   /** The revive log's end when the group was first seen to hold no messages after its last pop. */
-  #emptyAt: number | undefined
+  #reviveEndWhenEmpty: number | undefined
 
   constructor(offsets: GroupTopicState, queueId: number) {
     this.offsets = offsets
     this.queueId = queueId
-    this.#range = offsets.popRanges?.get(queueId)
+    this.#heldRange = offsets.popRanges?.get(queueId)
   }
 
   get group(): string {
@@ -79,34 +79,34 @@ export class PopQueue implements PopQueueState {
 
   /** Restarts the group at an offset. Messages in between are not treated as lost. */
   restartAt(offset: number): void {
-    this.#setRange(undefined)
+    this.#setHeldRange(undefined)
     this.moveTo(offset)
   }
 
-  /** Makes messages invisible. `recorded`, `unlogged` or `refused` must follow. */
+  /** Makes popped messages invisible, and returns their check point. The caller must report whether it was stored. */
   take(taken: TakenMessages): PopCheckPoint {
     const point = new PopCheckPoint(this, taken)
     for (const offset of taken.queueOffsets) this.holders.set(offset, point)
     this.#unrecorded.push({ point, startOffset: taken.startOffset })
     this.#next = taken.nextOffset
-    this.#emptyAt = undefined
+    this.#reviveEndWhenEmpty = undefined
     const { startOffset } = taken
-    if (!this.#range || startOffset < this.#range.from)
-      this.#setRange({ from: startOffset, end: startOffset })
+    if (!this.#heldRange || startOffset < this.#heldRange.from)
+      this.#setHeldRange({ from: startOffset, end: startOffset })
     return point
   }
 
   /**
-   * Advances the start of the held range to the group's offset at an earlier revive log end, once no record before that
-   * end is needed.
+   * Called after a trim of the revive log. Shrinks the offset range in which the group may hold popped messages, or
+   * removes the range if the group holds none.
    * @param neededFrom offset of the oldest needed record of the revive log
    */
   trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {
-    const [range, next] = [this.#range, this.#nextFrom]
+    const [range, next] = [this.#heldRange, this.#nextRangeStart]
     if (!range) return
-    if (this.holders.size === 0 && this.#unrecorded.length === 0) this.#emptyAt ??= reviveEnd
-    if (this.#emptyAt !== undefined && this.#emptyAt <= durableEnd) {
-      this.#setRange(undefined)
+    if (this.holders.size === 0 && this.#unrecorded.length === 0) this.#reviveEndWhenEmpty ??= reviveEnd
+    if (this.#reviveEndWhenEmpty !== undefined && this.#reviveEndWhenEmpty <= durableEnd) {
+      this.#setHeldRange(undefined)
       return
     }
     if (next && next.reviveEnd > neededFrom) return
@@ -114,12 +114,13 @@ export class PopQueue implements PopQueueState {
       range.from = next.offset
       this.offsets.setPopRange(this.queueId, range)
     }
-    this.#nextFrom = { offset: this.offsets.get(this.queueId) ?? 0, reviveEnd }
+    this.#nextRangeStart = { offset: this.offsets.get(this.queueId) ?? 0, reviveEnd }
   }
 
   recorded(point: PopCheckPoint): void {
     this.#unrecorded = this.#unrecorded.filter((each) => each.point !== point)
-    if (this.#range) this.#range.end = Math.max(this.#range.end, (point.queueOffsets.at(-1) ?? -1) + 1)
+    if (this.#heldRange)
+      this.#heldRange.end = Math.max(this.#heldRange.end, (point.queueOffsets.at(-1) ?? -1) + 1)
     this.#commit()
   }
 
@@ -152,10 +153,10 @@ export class PopQueue implements PopQueueState {
     }
   }
 
-  #setRange(range: PopRange | undefined): void {
-    if (range === this.#range) return
-    this.#range = range
-    this.#nextFrom = undefined
+  #setHeldRange(range: PopRange | undefined): void {
+    if (range === this.#heldRange) return
+    this.#heldRange = range
+    this.#nextRangeStart = undefined
     this.offsets.setPopRange(this.queueId, range)
   }
 

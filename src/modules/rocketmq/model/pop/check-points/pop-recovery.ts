@@ -42,7 +42,7 @@ const POINT_MESSAGES_MAX = 32
 export class PopRecovery {
   readonly #clock: Clock
   readonly #store: MessageStore
-  readonly #marks: DeletionMarks
+  readonly #deletionMarks: DeletionMarks
   readonly #topics: TopicTable
   readonly #views: QueueViews
   readonly #offsets: ConsumerOffsets
@@ -50,7 +50,7 @@ export class PopRecovery {
   readonly #reviveLog: ReviveLog
   readonly #log: Logger
   readonly #record = new RecordScan()
-  readonly #origin = new RecordScan()
+  readonly #originalRecord = new RecordScan()
 
   constructor(parts: {
     clock: Clock
@@ -64,7 +64,7 @@ export class PopRecovery {
   }) {
     this.#clock = parts.clock
     this.#store = parts.store
-    this.#marks = new DeletionMarks(parts.store)
+    this.#deletionMarks = new DeletionMarks(parts.store)
     this.#topics = parts.topics
     this.#views = parts.views
     this.#offsets = parts.offsets
@@ -132,9 +132,9 @@ export class PopRecovery {
     const queue = this.#inFlight.queue(offsets, queueId)
     const point = this.#inFlight.restore(queue, given, reviveOffset)
     const aheadMs = given.popTimeMs - this.#clock.nowMs()
-    // The clock was set back since the pop, which must not prolong the invisible time. A later renewal has already
-    // subtracted the change. That is detectable only if its time is negative; otherwise the message returns early, as a
-    // duplicate.
+    // A pop time in the future means that the clock was set back, which must not prolong the invisible time. A renewal
+    // has already subtracted that change, but shows it only by a negative invisible time; otherwise the change is
+    // subtracted twice, and the message is redelivered early.
     if (point && aheadMs > 0 && given.invisibleMs >= 0) {
       point.clockSetByMs = -aheadMs
       this.#inFlight.postpone(point, point.dueMs)
@@ -147,8 +147,12 @@ export class PopRecovery {
    * lost check point, because a new group or topic of that name reuses the offsets.
    */
   #isObsolete(group: string, topic: string, reviveOffset: number): boolean {
-    const ofPair = this.#marks.obsoleteBefore({ group, topic: poppedTopicOf(group, topic) })
-    const mark = Math.max(ofPair, this.#marks.ofTopic(topic), this.#marks.ofPops(group, topic))
+    const ofPair = this.#deletionMarks.obsoleteBefore({ group, topic: poppedTopicOf(group, topic) })
+    const mark = Math.max(
+      ofPair,
+      this.#deletionMarks.ofTopic(topic),
+      this.#deletionMarks.ofPops(group, topic),
+    )
     return mark > 0 && (this.#reviveLog.existing?.entrySync(reviveOffset)?.physicalOffset ?? mark) < mark
   }
 
@@ -176,12 +180,12 @@ export class PopRecovery {
       const queueOffsets = ranges.flatMap((range) => [...storedOffsets(this.#store.segments, queue, range)])
       count += queueOffsets.length
       for (let at = 0; at < queueOffsets.length; at += POINT_MESSAGES_MAX)
-        this.#hold(queue, queueOffsets.slice(at, at + POINT_MESSAGES_MAX))
+        this.#makeInvisible(queue, queueOffsets.slice(at, at + POINT_MESSAGES_MAX))
     }
     return count
   }
 
-  #hold(queue: PopQueue, queueOffsets: readonly number[]): void {
+  #makeInvisible(queue: PopQueue, queueOffsets: readonly number[]): void {
     const [startOffset = 0] = queueOffsets
     const times = { popTimeMs: this.#clock.nowMs(), invisibleMs: LOST_INVISIBLE_MS }
     const point = this.#inFlight.restore(queue, { startOffset, queueOffsets, ...times }, -1)
@@ -235,7 +239,7 @@ export class PopRecovery {
       const point = this.#originOf(entry.physicalOffset, group)
       // A copy stored before the check point belongs to an earlier pop of the same message.
       if (!point || entry.physicalOffset < this.#logOffsetOf(point)) continue
-      const { queueOffset } = this.#origin
+      const { queueOffset } = this.#originalRecord
       point.settle(queueOffset)
       this.#reviveLog.settle(point, queueOffset, (isStored) => {
         if (isStored) this.#inFlight.settled(point, queueOffset)
@@ -257,7 +261,7 @@ export class PopRecovery {
 
   /**
    * Returns the check point of the message that the record at this offset is a copy of. Reads the original record into
-   * `#origin`.
+   * `#originalRecord`.
    */
   #originOf(physicalOffset: number, group: string): PopCheckPoint | undefined {
     if (!this.#read(this.#record, physicalOffset)) return undefined
@@ -266,8 +270,8 @@ export class PopRecovery {
     if (isRetry && (propertyOf(this.#record, PropertyName.TERN_RETRY_GROUP) ?? group) !== group)
       return undefined
     const originOffset = this.#record.preparedTransactionOffset - 1
-    if (originOffset < 0 || !this.#read(this.#origin, originOffset)) return undefined
-    const { queueId, queueOffset, topic } = this.#origin
+    if (originOffset < 0 || !this.#read(this.#originalRecord, originOffset)) return undefined
+    const { queueId, queueOffset, topic } = this.#originalRecord
     return this.#inFlight.openCheckPointOf(this.#offsets.find(group, topic), queueId, queueOffset)
   }
 

@@ -67,7 +67,7 @@ export class Redelivery {
   readonly #parts: RedeliveryParts
   readonly #reader: MessageReader
   readonly #found = new FoundRecords()
-  readonly #points = new Set<PopCheckPoint>()
+  readonly #dueCheckPoints = new Set<PopCheckPoint>()
   /** Check points that wait for object storage, without blocking the others. The first one is being loaded. */
   readonly #awaitingRemote = new Set<PopCheckPoint>()
   readonly #work: PacedWork
@@ -83,17 +83,17 @@ export class Redelivery {
 
   /** Redelivers the open messages of these check points. */
   deliver(points: readonly PopCheckPoint[]): void {
-    for (const point of points) this.#points.add(point)
+    for (const point of points) this.#dueCheckPoints.add(point)
     this.#run()
   }
 
   #run(): void {
     if (this.#parts.scope.isClosed || this.#isPaused || this.#copyingCount >= COPYING_MAX) return
-    for (const point of this.#points) {
+    for (const point of this.#dueCheckPoints) {
       if (this.#isLoading || !this.#deliver(point)) break
-      this.#points.delete(point)
+      this.#dueCheckPoints.delete(point)
     }
-    if (!this.#work.isSliceUsedUp || this.#points.size === 0) return
+    if (!this.#work.isSliceUsedUp || this.#dueCheckPoints.size === 0) return
     this.#isPaused = true
     this.#work.run(() => {
       this.#isPaused = false
@@ -105,7 +105,7 @@ export class Redelivery {
   #deliver(point: PopCheckPoint): boolean {
     // Wait while a new invisible time is stored: its check point would settle the message even if the copy fails.
     if (point.changeCount > 0) {
-      this.#dueAfter(point, 0)
+      this.#rescheduleAfter(point, 0)
       return true
     }
     for (const offset of point.openOffsets) {
@@ -153,15 +153,15 @@ export class Redelivery {
     // The offsets of a lost check point are guessed, so they can include records that consumers never get.
     else if (view.isSkipped(record))
       this.#skip(point, offset, 'it is a marker or a record of an aborted transaction')
-    else return this.#copyOwn(point, record)
+    else return this.#copyIfOwnedByGroup(point, record)
     return true
   }
 
   /**
-   * Copies a message unless it is another group's retry, which a lost or older-release check point can include.
+   * Copies a message for redelivery, unless it is another group's retry in a shared retry topic.
    * @returns false if the retry's owner must be looked up first
    */
-  #copyOwn(point: PopCheckPoint, record: RecordScan): boolean {
+  #copyIfOwnedByGroup(point: PopCheckPoint, record: RecordScan): boolean {
     const { retryOwners } = this.#parts
     const owners = ownerIn(point.topic, point.group) ? retryOwners.knownOwnersOf(record) : [point]
     if (!owners) this.#load(point, retryOwners.trace([record.physicalOffset]))
@@ -189,7 +189,7 @@ export class Redelivery {
     const delivery = new CopyWaiter(() => {
       this.#copyingCount--
       if (!delivery.isStored) {
-        // Withdraw the settle record. If already appended, it fails with the copy; a later one would lose the message.
+        // The copy failed, so cancel the pending record that settles the message; storing it would lose the message.
         reviveLog.withdraw(point, offset)
         this.#reopen(point, offset)
       } else if (isRecordRefused) recordLater()
@@ -209,7 +209,7 @@ export class Redelivery {
     const onRecorded = (isStored: boolean): void => {
       if (isStored) inFlight.settled(point, offset)
       else if (delivery.isStored) recordLater()
-      // It is not known yet whether the copy is stored, so decide later.
+      // The copy's outcome is still unknown, so its callback decides whether to retry the settle record.
       else isRecordRefused = true
     }
     // Retries the settle record if the copy is stored, but the revive log has not recorded that.
@@ -252,10 +252,10 @@ export class Redelivery {
 
   #reopen(point: PopCheckPoint, offset: number): void {
     point.reopen(offset)
-    this.#dueAfter(point, RETRY_INTERVAL_MS)
+    this.#rescheduleAfter(point, RETRY_INTERVAL_MS)
   }
 
-  #dueAfter(point: PopCheckPoint, delayMs: number): void {
+  #rescheduleAfter(point: PopCheckPoint, delayMs: number): void {
     const { clock, inFlight, onPostponed } = this.#parts
     inFlight.postpone(point, clock.nowMs() + delayMs)
     onPostponed()
@@ -271,7 +271,7 @@ export class Redelivery {
       { group, topic, queueId, error: messageOf(error) },
       'redelivering popped messages failed; retrying',
     )
-    this.#dueAfter(point, RETRY_INTERVAL_MS)
+    this.#rescheduleAfter(point, RETRY_INTERVAL_MS)
   }
 
   #loadRecord(point: PopCheckPoint, isRemote: boolean): void {
@@ -304,7 +304,7 @@ export class Redelivery {
       },
       (error) => {
         this.#isLoading = false
-        this.#points.delete(point)
+        this.#dueCheckPoints.delete(point)
         this.#postpone(point, error)
         this.#run()
       },

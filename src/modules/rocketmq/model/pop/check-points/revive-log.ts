@@ -3,7 +3,7 @@ import { encodePopAck, encodePopCheckPoint, PopTag } from '../../../../../protoc
 import { javaHashCode } from '../../../../../protocol/bytes/java-hash.ts'
 import { PropertyName } from '../../../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
-import { ownOffsetOf, RecordScan } from '../../../../../protocol/message/record-scan.ts'
+import { RecordScan, storedLogOffsetOf } from '../../../../../protocol/message/record-scan.ts'
 import { reviveTopicOf } from '../../../../../protocol/model/names.ts'
 import { MessageDraft } from '../../../../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../../../../store/append/pending-appends.ts'
@@ -44,7 +44,7 @@ export class ReviveLog {
   readonly #draft = new MessageDraft()
   /** Messages settled in this turn. */
   #settling = new Map<PopCheckPoint, PendingSettlement[]>()
-  /** Check points passed to `putLost` that are not written yet. */
+  /** Check points that recovery rebuilt for lost records, and that are not written to the revive log yet. */
   readonly #unwrittenLost = new Map<PopCheckPoint, RecordCallback>()
 
   /** @param parts.addWork runs a callback later in the same turn (`Turn.addWork`) */
@@ -77,7 +77,7 @@ export class ReviveLog {
     this.#putPoint(point, done, isUrgent)
   }
 
-  /** Like `putPoint`, but retries a failed write before any later check point, which would hide it from `LostPops`. */
+  /** Writes a check point that recovery rebuilt. A failed write is retried before later ones, which would hide it. */
   putLost(point: PopCheckPoint, done: RecordCallback): void {
     this.#unwrittenLost.set(point, done)
     this.#putUnwrittenLost()
@@ -127,7 +127,7 @@ export class ReviveLog {
     const properties = new PropertyScan()
     for (let offset = Math.max(from, queue?.localStart ?? 0); queue && offset < queue.maxOffset; offset++) {
       const record = this.#store.recordOf(queue, offset)
-      if (!record || scan.read(record, 0, record.length, ownOffsetOf(record)) !== 'message') continue
+      if (!record || scan.read(record, 0, record.length, storedLogOffsetOf(record)) !== 'message') continue
       properties.read(record, scan.propertiesAt, scan.propertiesEnd)
       yield {
         tag: properties.optionalText(PropertyName.TAGS) ?? '',

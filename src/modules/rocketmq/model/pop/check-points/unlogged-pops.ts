@@ -8,8 +8,8 @@ import type { InFlight } from './in-flight.ts'
 import type { ReviveLog } from './revive-log.ts'
 
 /**
- * Ticks that an ack waits for earlier messages before their check points are written (`record`), before that write may
- * use the last disk space (`urgent`), and before the ack fails (`fail`).
+ * Timer ticks (100 ms) that an ack waits for earlier messages before their check points are written (`record`), before
+ * that write may use the last disk space (`urgent`), and before the ack fails (`fail`).
  */
 const ACK_WAIT_TICKS = { record: 2, urgent: 15, fail: 25 } as const
 
@@ -32,15 +32,16 @@ interface UnloggedPopsParts {
 
 /**
  * Keeps check points only in memory while the disk is nearly full (docs/decisions/0050-pops-without-records.md). The
- * group's offset does not pass them or repeated pops, and an ack is confirmed once the offset has passed its message.
+ * group's offset stays at the first unacknowledged message, and an ack is confirmed once the offset is beyond its
+ * message.
  */
 export class UnloggedPops {
   readonly #parts: UnloggedPopsParts
   readonly #points = new Set<PopCheckPoint>()
   /** Check points with the log offset that must be durable before the group's offset may pass them. */
   readonly #logEnds = new Map<PopCheckPoint, number>()
-  /** Check points passed to `holdIfRepeated`, with the log offset that must become durable. */
-  readonly #repeated = new Map<PopCheckPoint, number>()
+  /** Check points of messages popped again after a rewind, each with the log offset that must become durable. */
+  readonly #repeatedPops = new Map<PopCheckPoint, number>()
   /** Per check point, the first message that the group's offset must not pass. Default: the start offset. */
   readonly #offsetLimits = new WeakMap<PopCheckPoint, number>()
   #acks: WaitingAck[] = []
@@ -55,7 +56,7 @@ export class UnloggedPops {
     return (
       this.#points.size === 0 &&
       this.#logEnds.size === 0 &&
-      this.#repeated.size === 0 &&
+      this.#repeatedPops.size === 0 &&
       this.#acks.length === 0
     )
   }
@@ -80,31 +81,31 @@ export class UnloggedPops {
   }
 
   /**
-   * Settles a message in memory, and calls back when the group's offset has passed it.
-   * @returns false if that needs a revive log record
+   * Settles a message in memory, and calls back when the group's committed offset is beyond the message.
+   * @returns false if a revive log record is needed instead
    */
   settle(point: PopCheckPoint, queueOffset: number, done?: (isStored: boolean) => void): boolean {
     if (!this.#points.has(point)) return false
     this.#parts.inFlight.settled(point, queueOffset)
-    if (done) this.#wait(point.queue, queueOffset, done)
+    if (done) this.#addWaitingAck(point.queue, queueOffset, done)
     return true
   }
 
-  /** Calls back once a restart would honor a recorded ack. Recovery ignores acks at or above the group's offset. */
+  /** Calls back once the group's committed offset is beyond the message; recovery ignores its ack until then. */
   whenPassed(point: PopCheckPoint, queueOffset: number, done: WaitingAck['done']): void {
-    if (this.#logEnds.has(point) || this.#points.size > 0) this.#wait(point.queue, queueOffset, done)
+    if (this.#logEnds.has(point) || this.#points.size > 0) this.#addWaitingAck(point.queue, queueOffset, done)
     else done(true)
   }
 
   /** Confirms a repeated ack of a message that nobody holds. The first ack may have settled it only in memory. */
   confirmRepeatedAck(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
-    if (this.#points.size + this.#logEnds.size > 0) this.#wait(queue, queueOffset, done)
+    if (this.#points.size + this.#logEnds.size > 0) this.#addWaitingAck(queue, queueOffset, done)
     else done(this.#parts.metadata.hasRoom)
   }
 
-  #wait(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
+  #addWaitingAck(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
     this.#acks.push({ queue, queueOffset, done, ticks: 0 })
-    if (!this.#willConfirm) this.#parts.addWork(this.#confirm)
+    if (!this.#willConfirm) this.#parts.addWork(this.#confirmWaitingAcks)
     this.#willConfirm = true
   }
 
@@ -121,7 +122,7 @@ export class UnloggedPops {
     const { copyRule, log, settings } = this.#parts.store
     if (point.startOffset >= point.queue.offsets.rewoundFrom(point.queueId)) return
     if (settings.flushDiskType === 'SYNC_FLUSH' || copyRule?.isRevocable) return
-    this.#repeated.set(point, log.end)
+    this.#repeatedPops.set(point, log.end)
     point.queue.unlogged(point)
   }
 
@@ -129,10 +130,10 @@ export class UnloggedPops {
     if (this.isEmpty) return
     for (const ack of this.#acks) ack.ticks++
     this.#recordIfPossible(this.#acks[0]?.ticks)
-    this.#confirm()
+    this.#confirmWaitingAcks()
   }
 
-  readonly #confirm = (): void => {
+  readonly #confirmWaitingAcks = (): void => {
     const { metadata } = this.#parts
     const acks = this.#acks
     this.#acks = []
@@ -154,32 +155,32 @@ export class UnloggedPops {
     const slaveEnds = copyRule?.isRevocable ? undefined : copyRule?.replicaEnds?.()
     const safeEnd = Math.min(log.durableEnd, lowestOf(slaveEnds ?? []))
     const firsts = new Map<PopQueueState, number>()
-    for (const point of [...this.#points, ...this.#logEnds.keys(), ...this.#repeated.keys()]) {
+    for (const point of [...this.#points, ...this.#logEnds.keys(), ...this.#repeatedPops.keys()]) {
       if (point.isClosed) this.#points.delete(point)
-      this.#release(this.#logEnds, point, safeEnd)
-      this.#release(this.#repeated, point, log.durableEnd)
+      this.#removeIfDurable(this.#logEnds, point, safeEnd)
+      this.#removeIfDurable(this.#repeatedPops, point, log.durableEnd)
       const first = firsts.get(point.queue) ?? Number.POSITIVE_INFINITY
-      const isNeeded = this.#points.has(point) || this.#logEnds.has(point) || this.#repeated.has(point)
+      const isNeeded = this.#points.has(point) || this.#logEnds.has(point) || this.#repeatedPops.has(point)
       firsts.set(point.queue, isNeeded ? Math.min(first, this.#offsetLimitOf(point)) : first)
     }
     for (const [queue, first] of firsts) if (!queue.offsets.isDeleted) queue.commitUpTo(first)
   }
 
-  /** Returns the offset limit for a check point. Settled messages may be passed once their copies are durable. */
+  /** Returns how far the group's offset may advance in a check point: past settled messages with durable retries. */
   #offsetLimitOf(point: PopCheckPoint): number {
     const { queue, queueOffsets, startOffset } = point
-    const isFree = !this.#logEnds.has(point) && !this.#repeated.has(point)
+    const isFree = !this.#logEnds.has(point) && !this.#repeatedPops.has(point)
     const first = isFree ? queueOffsets.find((offset) => queue.holders.get(offset) === point) : undefined
     if (first !== undefined && first !== queueOffsets[0]) this.#offsetLimits.set(point, first)
     return this.#offsetLimits.get(point) ?? startOffset
   }
 
-  #release(logEnds: Map<PopCheckPoint, number>, point: PopCheckPoint, safeEnd: number): void {
+  #removeIfDurable(logEnds: Map<PopCheckPoint, number>, point: PopCheckPoint, safeEnd: number): void {
     // Use the log's current end if it is lower, because a failed write can have shortened the log.
     if (Math.min(logEnds.get(point) ?? 0, this.#parts.store.log.end) <= safeEnd) logEnds.delete(point)
   }
 
-  /** Writes the check points in offset order, before any later pop: `LostPops` treats omitted messages as settled. */
+  /** Writes the in-memory check points in offset order, before later pops, or recovery would treat them as settled. */
   #recordIfPossible(waitedTicks = 0): void {
     const { log, store } = this.#parts
     const isLow = store.isSpareSpaceLow
