@@ -360,7 +360,7 @@ export interface NetSecurity {
   readonly isProxy?: ((host: string) => boolean) | undefined
   readonly server?: ServerTls | undefined
   readonly client?: ClientTls | undefined
-  /** Sibling processes, which get an authentication token instead of a TLS handshake. Default: `server.siblings`. */
+  /** Sibling processes, which get an authentication token instead of a TLS handshake. If omitted, `server.siblings` applies. */
   readonly siblings?: Siblings | undefined
 }
 
