@@ -28,8 +28,14 @@ export interface BrokerParts {
 export interface Monitors {
   readonly alerting?: Alerting | undefined
   readonly trends?: Trends | undefined
-  /** Returns the certificates and revocation lists that must be replaced, or ''. */
-  readonly tlsWarning?: () => string
+  readonly certificates?: Certificates
+}
+
+/** The state of a server's TLS files. */
+export interface Certificates {
+  /** Names the certificates and revocation lists that must be replaced. Empty if there are none. */
+  readonly warning: string
+  readonly expiryTimes: readonly { readonly use: string; readonly untilMs: number }[]
 }
 
 /** Creates the storage for a broker's tables, next to the log of its store. */

@@ -19,6 +19,16 @@ export const alertMetrics: readonly Metric<Source>[] = [
     [],
     alertCountSamples('waiting'),
   ),
+  gauge(
+    'ternmq_certificate_expiry_timestamp_seconds',
+    "When the broker's own certificate expires, as a server and as a client of other brokers",
+    ['use'],
+    ({ broker }) =>
+      (broker.monitors.certificates?.expiryTimes ?? []).map(({ untilMs, use }) => ({
+        labels: { use },
+        value: untilMs / 1000,
+      })),
+  ),
   counter(
     'ternmq_alert_deliveries_failed_total',
     'Requests that the webhook for alerts has not accepted',

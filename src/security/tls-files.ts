@@ -134,6 +134,15 @@ export class TlsFiles {
     return [...new Set(ends), ...(this.#revocations?.warnings ?? [])].join('; ')
   }
 
+  /** When each of this server's own certificates expires. */
+  get expiryTimes(): { readonly use: string; readonly untilMs: number }[] {
+    const byUse = { server: this.#serverCredentials, client: this.#clientCredentials }
+    return Object.entries(byUse).flatMap(([use, files]) => {
+      const pem = files?.credentials.certificate
+      return pem ? { use, untilMs: validityOf(pem).untilMs } : []
+    })
+  }
+
   /** Starts to check the files for changes. */
   watch(): void {
     if (!this.hasFiles) return

@@ -37,7 +37,7 @@ export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, s
     ...threadPoolInfo(),
     ...broker.features.flatMap((feature) => feature.runtimeInfo?.() ?? []),
     ...timerInfo(broker),
-    ...certificateInfo(broker.monitors.tlsWarning?.()),
+    ...certificateInfo(broker.monitors.certificates?.warning),
     ...tierInfo(broker),
   ])
 }
@@ -52,7 +52,7 @@ export function storeInfo(broker: Broker): Map<string, string> {
     ...repairInfo(broker.store, broker.host),
     ...tierInfo(broker),
     ...clockErrorInfo(broker.store.groupClock.aheadMs),
-    ...certificateInfo(broker.monitors.tlsWarning?.()),
+    ...certificateInfo(broker.monitors.certificates?.warning),
   ])
 }
 

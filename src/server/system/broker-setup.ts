@@ -2,6 +2,7 @@ import type { Host } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Trends } from '../../broker/admin/reports/trends.ts'
 import type { FeatureFactory } from '../../broker/broker.ts'
+import type { Certificates } from '../../broker/broker-parts.ts'
 import type { Alerting } from '../../broker/tables/alerts/alerting.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import type { Auth } from '../../security/auth.ts'
@@ -26,8 +27,7 @@ interface BrokerSetupParts {
   readonly trends: Trends | undefined
   /** Creates the tiered storage feature. Undefined if no bucket is configured. */
   readonly tier: FeatureFactory | undefined
-  /** Returns a warning about certificates and revocation lists that must be replaced, or an empty string. */
-  readonly tlsWarning: () => string
+  readonly certificates: Certificates
   readonly onJoined?: () => void
 }
 
@@ -43,13 +43,13 @@ export function brokerSetupOf({
   processId,
   startId,
   tier,
-  tlsWarning,
+  certificates,
 }: BrokerSetupParts): BrokerSetup {
   const { values } = config
   const history = { wasAccepted: false }
   return {
     features: [...config.modules.flatMap(({ features }) => features), ...(tier ? [tier] : [])],
-    monitors: { alerting, trends, tlsWarning },
+    monitors: { alerting, trends, certificates },
     hasBucket: tier !== undefined,
     files: fileCatalogueOf(config.modules),
     advertised: (port) => resolveAdvertised(host, values, port),

@@ -457,7 +457,7 @@ export class System {
         alerting: this.#alerts,
         trends: this.#trends,
         tier: this.#tierFactory,
-        tlsWarning: () => this.#tls.warning,
+        certificates: this.#tls,
       }),
       ports,
       signer: auth.signer,
