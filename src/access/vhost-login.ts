@@ -1,11 +1,10 @@
 import type { Principal } from '../auth/authority.ts'
-import { matchesHash } from '../auth/salted-hash.ts'
+import { authenticate, type LoginProof, matchesWithoutScram, WRONG_CREDENTIALS } from '../auth/login.ts'
 import { GUEST, type VhostAccounts } from '../auth/vhost-accounts.ts'
 import type { VhostAction } from '../auth/vhost-grants.ts'
 import type { VhostRights } from '../auth/vhost-rights.ts'
 import type { AccessControl } from './access-control.ts'
 import { Caller, type CallerSource } from './caller.ts'
-import { isSameSecret, matchesScram, WRONG_CREDENTIALS } from './passwords.ts'
 
 export interface LoginParts {
   readonly access: AccessControl
@@ -13,11 +12,6 @@ export interface LoginParts {
   /** Whether the client still waits for the login. Checked before a costly password hash. Default: true. */
   readonly isWanted?: () => boolean
 }
-
-/** A client's credentials: a password, or the name in a verified client certificate. */
-export type LoginProof =
-  | { readonly user: string; readonly password: string }
-  | { readonly user: string; readonly isCertified: true }
 
 /** As in RabbitMQ, an anonymous client is the guest with the default password. */
 export const ANONYMOUS: LoginProof = { user: GUEST.name, password: GUEST.secret }
@@ -43,11 +37,11 @@ export class VhostLogin {
   static async open(parts: LoginParts, source: CallerSource, proof: LoginProof): Promise<VhostLogin> {
     const { access, accounts, isWanted = () => true } = parts
     const caller = new Caller(access, source)
-    const user = accounts.principal(proof.user)
-    const isProven =
-      isValidProof(proof, user) ||
-      ('password' in proof && (await matchesScram({ keys: accounts.keys, isWanted }, user, proof.password)))
-    if (!user || !isProven) throw caller.deny(WRONG_CREDENTIALS)
+    const user = await authenticate(
+      { authority: accounts, keys: accounts.keys, acceptsSaltedHash: true, isWanted },
+      proof,
+    )
+    if (!user) throw caller.deny(WRONG_CREDENTIALS)
     const refusal = accounts.refusalOf(user, source.ip)
     if (refusal !== undefined) throw caller.deny(refusal)
     caller.logIn(user)
@@ -109,17 +103,10 @@ export class VhostLogin {
 
   /** Rechecks the login after the user has changed. A new salt for the same password must not end the login. */
   #renewRights(user: Principal, { ip, proof }: Session): VhostRights | undefined {
-    const isProven = user.secret === this.#user?.secret || isValidProof(proof, user)
+    const isProven = user.secret === this.#user?.secret || matchesWithoutScram(user, proof, true)
     if (!isProven || this.#accounts.refusalOf(user, ip) !== undefined) return undefined
     this.#user = user
     this.caller.logIn(user)
     return this.#accounts.rightsOf(user)
   }
-}
-
-function isValidProof(proof: LoginProof, user: Principal | undefined): boolean {
-  if (!('password' in proof)) return user?.isInner !== true
-  const hash = user?.hashes?.salted
-  const { password } = proof
-  return password !== '' && (hash ? matchesHash(hash, password) : isSameSecret(password, user?.secret ?? ''))
 }

@@ -1,8 +1,8 @@
 import type { AccessControl } from '#ternmq/access/access-control.ts'
 import { AccessDenied, Caller } from '#ternmq/access/caller.ts'
 import type { Operation } from '#ternmq/access/operation.ts'
-import { userWithPassword, WRONG_CREDENTIALS } from '#ternmq/access/passwords.ts'
 import { consumingAccess, topicAccess } from '#ternmq/auth/accesses.ts'
+import { matchesWithoutScram, WRONG_CREDENTIALS } from '#ternmq/auth/login.ts'
 import { MqError, messageOf } from '#ternmq/base/errors.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
@@ -60,7 +60,8 @@ export class LineConnection extends PeerConnection {
       permissions: 'none',
       handle: ([user = '', password = '']) => {
         const { authority } = this.#access
-        const principal = authority && userWithPassword(authority, user, password)
+        const named = authority?.principal(user)
+        const principal = matchesWithoutScram(named, { user, password }, false) ? named : undefined
         if (!principal) throw this.#caller.deny(WRONG_CREDENTIALS)
         this.#caller.logIn(principal)
         this.#write('welcome')

@@ -1,5 +1,5 @@
-import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Principal } from '../../auth/authority.ts'
+import { matchesWithoutScram } from '../../auth/login.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
 import { HttpError } from '../http-error.ts'
 import type { HttpRequester } from './http-requester.ts'
@@ -43,11 +43,7 @@ export function localAuthenticator(
 
 function matchesAccount(users: Accounts, { accessKey, secretKey }: Credentials, address: string): boolean {
   const principal = users.principal(accessKey)
-  // Always compare, so that an unknown user takes as long as a wrong secret and timing reveals no names.
-  const isSame = timingSafeEqual(digestOf(principal?.secret ?? ''), digestOf(secretKey))
-  return principal !== undefined && isSame && principal.refusal(address) === undefined
-}
-
-function digestOf(text: string): Buffer {
-  return createHash('sha256').update(text).digest()
+  // Hashes do not count, because the dashboard signs its requests with the secret.
+  const isRight = matchesWithoutScram(principal, { user: accessKey, password: secretKey }, false)
+  return isRight && principal?.refusal(address) === undefined
 }

@@ -1,7 +1,8 @@
 // The login and access checks by which a client of any protocol opens a virtual host.
 
 import { AccessDenied, Caller } from '../../../access/caller.ts'
-import { type LoginParts, type LoginProof, VhostLogin } from '../../../access/vhost-login.ts'
+import { type LoginParts, VhostLogin } from '../../../access/vhost-login.ts'
+import type { LoginProof } from '../../../auth/login.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'

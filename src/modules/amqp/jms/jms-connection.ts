@@ -1,4 +1,5 @@
-import { ANONYMOUS, type LoginProof, type VhostLogin } from '../../../access/vhost-login.ts'
+import { ANONYMOUS, type VhostLogin } from '../../../access/vhost-login.ts'
+import type { LoginProof } from '../../../auth/login.ts'
 import { isBusy, messageOf } from '../../../base/errors.ts'
 import type { Connection } from '../../../base/host.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'

@@ -1,4 +1,5 @@
-import type { LoginProof, VhostLogin } from '../../../../access/vhost-login.ts'
+import type { VhostLogin } from '../../../../access/vhost-login.ts'
+import type { LoginProof } from '../../../../auth/login.ts'
 import type { TlsFacts } from '../../../../base/host.ts'
 import { RELEASE } from '../../../../base/release.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'

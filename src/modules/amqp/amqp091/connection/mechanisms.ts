@@ -1,4 +1,5 @@
-import { ANONYMOUS, type LoginProof } from '../../../../access/vhost-login.ts'
+import { ANONYMOUS } from '../../../../access/vhost-login.ts'
+import { type LoginProof, readSaslPlain } from '../../../../auth/login.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { readFields } from '../codec/field-table.ts'
 import { WireReader } from '../codec/wire-reader.ts'
@@ -13,8 +14,8 @@ export function parseSaslResponse(mechanism: string, response: Buffer, certified
   if (mechanism === 'ANONYMOUS') return ANONYMOUS
   if (mechanism === 'EXTERNAL' && certified !== '') return { user: certified, isCertified: true }
   if (mechanism === 'PLAIN') {
-    const [, user, password] = response.toString().split('\0')
-    if (user !== undefined && password !== undefined) return { user, password }
+    const proof = readSaslPlain(response)
+    if (proof) return proof
   } else if (mechanism === 'AMQPLAIN') {
     const { LOGIN: user, PASSWORD: password } = readFields(new WireReader(response))
     if (typeof user === 'string' && typeof password === 'string') return { user, password }

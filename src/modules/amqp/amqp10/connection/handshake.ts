@@ -1,4 +1,5 @@
-import type { LoginProof, VhostLogin } from '../../../../access/vhost-login.ts'
+import type { VhostLogin } from '../../../../access/vhost-login.ts'
+import { type LoginProof, readSaslPlain } from '../../../../auth/login.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import type { FrameReader } from '../codec/frames.ts'
@@ -77,10 +78,9 @@ export class Handshake {
     if (mechanism === 'EXTERNAL' && certified) return { user: certified, isCertified: true }
     if (mechanism !== 'PLAIN')
       throw new Refusal('security', 'the client has chosen a SASL mechanism that was not offered')
-    const [, user, password] = response.toString().split('\0')
-    if (user === undefined || password === undefined)
-      throw new Refusal('security', 'the response of PLAIN lacks the user or the password')
-    return { user, password }
+    const proof = readSaslPlain(response)
+    if (!proof) throw new Refusal('security', 'the response of PLAIN lacks the user or the password')
+    return proof
   }
 
   async #authenticate(proof: LoginProof | undefined): Promise<void> {

@@ -1,4 +1,4 @@
-import type { LoginProof } from '../../../../access/vhost-login.ts'
+import type { LoginProof } from '../../../../auth/login.ts'
 import type { TlsFacts } from '../../../../base/host.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { HandshakeInfo } from '../../jms/model/requests.ts'

@@ -1,4 +1,4 @@
-import { matchesScram, userWithPassword, WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
+import { authenticate, readSaslPlain, WRONG_CREDENTIALS } from '../../../../auth/login.ts'
 import { checkAuthorizationId, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
 import type { ScramParts } from './scram.ts'
 
@@ -11,15 +11,12 @@ export class PlainLogin implements Login {
   }
 
   async step(message: Buffer): Promise<LoginStep> {
-    const [actsAs = '', user, password, ...rest] = message.toString().split('\0')
-    if (!user || !password || rest.length > 0)
+    const proof = readSaslPlain(message)
+    if (!proof?.user || !proof.password)
       throw new LoginRefused('the message of PLAIN must have a user name and a password')
-    checkAuthorizationId(actsAs, user)
-    const principal = this.#parts.authority.principal(user)
-    const isRight =
-      userWithPassword(this.#parts.authority, user, password) !== undefined ||
-      (await matchesScram(this.#parts, principal, password))
-    if (!principal || !isRight) throw new LoginRefused(WRONG_CREDENTIALS)
+    checkAuthorizationId(proof.actsAs, proof.user)
+    const principal = await authenticate({ ...this.#parts, acceptsSaltedHash: false }, proof)
+    if (!principal) throw new LoginRefused(WRONG_CREDENTIALS)
     return { reply: Buffer.alloc(0), principal }
   }
 }

@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
 import type { Authority } from '../../../../auth/authority.ts'
+import { WRONG_CREDENTIALS } from '../../../../auth/login.ts'
 import type { ScramHash } from '../../../../auth/scram-credentials.ts'
 import { hmac, type ScramKey, type ScramKeys } from '../../../../auth/scram-keys.ts'
 import type { Random } from '../../../../base/host.ts'

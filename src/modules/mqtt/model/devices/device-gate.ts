@@ -1,6 +1,6 @@
 import type { CallerSource } from '../../../../access/caller.ts'
-import { WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
 import { VhostLogin } from '../../../../access/vhost-login.ts'
+import { WRONG_CREDENTIALS } from '../../../../auth/login.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { DeviceAccounts, type DeviceParts } from './device-accounts.ts'
 import { DevicePasswordChecker } from './device-hash.ts'
