@@ -61,14 +61,14 @@ export class AccessDenied extends MqError {
  */
 export class Caller implements ReadPermit {
   readonly #control: AccessControl
-  readonly #source: CallerSource
+  readonly source: CallerSource
   /** The user's name and secret at login time. */
   #principal: Pick<Principal, 'name' | 'secret'> | undefined
 
   /** @param principal a user whose credentials are checked elsewhere. Default: none until `logIn` */
   constructor(control: AccessControl, source: CallerSource, principal?: Pick<Principal, 'name' | 'secret'>) {
     this.#control = control
-    this.#source = source
+    this.source = source
     this.#principal = principal
   }
 
@@ -128,7 +128,7 @@ export class Caller implements ReadPermit {
     if (!this.#control.authority) return undefined
     const user = this.#currentUser()
     if (typeof user !== 'string' && user.isSuper) return undefined
-    const { ip, claimed = ip } = this.#source
+    const { ip, claimed = ip } = this.source
     const anyOf = use === 'consume' ? CONSUME_ACTIONS : READ_ACTIONS
     return {
       hasDeny:
@@ -161,7 +161,7 @@ export class Caller implements ReadPermit {
     if (!this.#control.authority) return false
     const user = this.#currentUser()
     if (typeof user === 'string') return true
-    const { claimed, ip } = this.#source
+    const { claimed, ip } = this.source
     return (
       user.denies?.(access, ip) === true || (claimed !== undefined && user.denies?.(access, claimed) === true)
     )
@@ -175,7 +175,7 @@ export class Caller implements ReadPermit {
 
   logRefusal(reason: string): void {
     const { protocol, refusals } = this.#control
-    const { address: peer, code } = this.#source
+    const { address: peer, code } = this.source
     refusals.warn({ peer, protocol, ...(code !== undefined && { code }), reason }, 'requests refused')
   }
 
@@ -249,7 +249,7 @@ export class Caller implements ReadPermit {
     logged: object = { subject: entry.subject },
   ): void {
     const { auditLog, host, protocol } = this.#control
-    const { address: peer, claimed, ip: address, via = protocol } = this.#source
+    const { address: peer, claimed, ip: address, via = protocol } = this.source
     const { outcome, request, subject } = entry
     const { user } = this
     const details =
@@ -292,12 +292,12 @@ export class Caller implements ReadPermit {
   }
 
   #loginRefusalOf(user: Principal): string | undefined {
-    const { claimed, ip } = this.#source
+    const { claimed, ip } = this.source
     return user.refusal(ip) ?? (claimed === undefined ? undefined : user.refusal(claimed))
   }
 
   #denialOf(user: Principal, access: Access): string | undefined {
-    const { claimed, ip } = this.#source
+    const { claimed, ip } = this.source
     const isAllowedHere = user.mayDo(access, ip)
     if (isAllowedHere && (claimed === undefined || user.mayDo(access, claimed))) return undefined
     const { name, type } = access.resource
@@ -306,6 +306,6 @@ export class Caller implements ReadPermit {
   }
 
   #quotaSubjectOf({ group, topic }: QuotaUse): QuotaSubject {
-    return { client: this.user ?? this.#source.ip, group, topic }
+    return { client: this.user ?? this.source.ip, group, topic }
   }
 }

@@ -42,7 +42,9 @@ describe('HostLogin', () => {
   it('accepts only guest/guest until there is a user, and warns of the other ports then', async () => {
     const { accounts, add, logIn } = setUp()
     const guest = await logIn('guest')
-    assert.ok(guest.may('configure', 'any', 'q') && guest.hasTag('administrator'))
+    assert.ok(
+      guest.may('declare', { kind: 'queue', vhost: 'any', name: 'q' }) && guest.hasTag('administrator'),
+    )
     await assert.rejects(logIn('guest', 'other'), /is wrong/)
     await assert.rejects(logIn('app'), /is wrong/)
     add('app')
@@ -73,12 +75,19 @@ describe('HostLogin', () => {
       topicPermissions: [{ vhost: '/', exchange: 'x', write: '^{username}-', read: '' }],
     })
     const login = await logIn('a.b')
-    assert.ok(login.may('write', '/', 'out1') && login.may('read', '/', 'main'))
-    assert.ok(!login.may('write', '/', 'about') && !login.may('configure', '/', 'q') && !login.mayEnter('b'))
+    assert.ok(
+      login.may('write', { kind: 'queue', vhost: '/', name: 'out1' }) &&
+        login.may('read', { kind: 'queue', vhost: '/', name: 'main' }),
+    )
+    assert.ok(
+      !login.may('write', { kind: 'queue', vhost: '/', name: 'about' }) &&
+        !login.may('declare', { kind: 'queue', vhost: '/', name: 'q' }) &&
+        !login.mayEnter('b'),
+    )
     assert.ok(login.mayRoute('write', '/', 'x', 'a.b-1') && login.mayRoute('read', '/', 'y', 'k'))
     assert.ok(!login.mayRoute('write', '/', 'x', 'axb-1') && !login.mayRoute('read', '/', 'x', 'k'))
     accounts.removeVhostPermissions('/')
-    assert.ok(login.isValid && !login.may('write', '/', 'out1'))
+    assert.ok(login.isValid && !login.may('write', { kind: 'queue', vhost: '/', name: 'out1' }))
   })
 
   it('needs permissions for the dead-letter queue that it names', async (t) => {

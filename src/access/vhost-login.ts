@@ -1,7 +1,7 @@
 import type { Principal } from '../auth/authority.ts'
 import { authenticate, type LoginProof, matchesWithoutScram, WRONG_CREDENTIALS } from '../auth/login.ts'
 import { GUEST, type VhostAccounts } from '../auth/vhost-accounts.ts'
-import type { VhostAction } from '../auth/vhost-grants.ts'
+import type { VhostOperation, VhostResource } from '../auth/vhost-policies.ts'
 import type { VhostRights } from '../auth/vhost-rights.ts'
 import type { AccessControl } from './access-control.ts'
 import { Caller, type CallerSource } from './caller.ts'
@@ -85,8 +85,20 @@ export class VhostLogin {
   }
 
   /** Checks a permission for a queue or exchange. The default exchange is named `amq.default` here. */
-  may(action: VhostAction, vhost: string, name: string): boolean {
-    return this.#currentRights()?.may(action, vhost, name) === true
+  may(operation: VhostOperation, resource: VhostResource): boolean {
+    return (
+      this.byPolicy(operation, resource) ?? this.#currentRights()?.byPermission(operation, resource) === true
+    )
+  }
+
+  /** Whether a policy allows or denies an operation. Undefined if none applies. */
+  byPolicy(operation: VhostOperation, resource: VhostResource): boolean | undefined {
+    const rights = this.#currentRights()
+    const { claimed, ip } = this.caller.source
+    const isAllowed = rights?.byPolicy(operation, resource, ip)
+    if (claimed === undefined || isAllowed === false) return isAllowed
+    const isAllowedThere = rights?.byPolicy(operation, resource, claimed)
+    return isAllowedThere && isAllowed
   }
 
   /** Whether the user may publish (`write`) or bind (`read`) with this key at a topic exchange. */

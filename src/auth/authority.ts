@@ -8,6 +8,7 @@ import {
   isDenied,
   type Policies,
   policyText,
+  type TypedEntry,
 } from './policy.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
 import { isVhostUser, UNREADABLE, type User } from './user.ts'
@@ -22,6 +23,15 @@ export interface Verdict {
   readonly policy?: string
 }
 
+export function verdictOfEntry(username: string, { entry, type }: TypedEntry): Verdict {
+  const isAllowed = entry.decision === 'Allow'
+  return {
+    isAllowed,
+    reason: `a policy of ${username} ${isAllowed ? 'allows' : 'denies'} it`,
+    policy: policyText(type, entry),
+  }
+}
+
 /** A user or account whose signature can be checked. */
 export interface Principal {
   readonly name: string
@@ -33,6 +43,8 @@ export interface Principal {
   /** Whether ACL policies are ignored for this user, as without `authorizationEnabled`. Default: false. */
   readonly isUnrestricted?: boolean
   readonly grants?: VhostGrants | undefined
+  /** The policies that apply now. Undefined if there are none, or they are ignored. */
+  readonly policies?: Policies | undefined
   /** Whether this is the internal user with which servers call each other. Default: false. */
   readonly isInner?: boolean
   /** Whether this user's permissions depend on the client's IP address. Default: false. */
@@ -126,13 +138,12 @@ class UserPrincipal implements Principal {
     return this.#user.userType === 'Super'
   }
 
-  /** The user's ACL policies. Undefined if none apply. */
-  get #policies(): Policies | undefined {
+  get policies(): Policies | undefined {
     return this.isSuper ? undefined : this.#acls?.get(this.name)
   }
 
   get dependsOnAddress(): boolean {
-    return [...(this.#policies?.values() ?? [])].some((entries) =>
+    return [...(this.policies?.values() ?? [])].some((entries) =>
       entries.some(({ sourceIps }) => sourceIps.length > 0),
     )
   }
@@ -144,12 +155,12 @@ class UserPrincipal implements Principal {
   }
 
   denies(access: Access, sourceIp: string): boolean {
-    const policies = this.#policies
+    const policies = this.policies
     return policies !== undefined && isDenied(policies, access, sourceIp)
   }
 
   deniesSomeTopic(anyOf: readonly Action[], sourceIp: string): boolean {
-    const policies = this.#policies
+    const policies = this.policies
     return policies !== undefined && hasTopicDeny(policies, anyOf, sourceIp)
   }
 
@@ -171,8 +182,7 @@ class UserPrincipal implements Principal {
     if (!policies) return { isAllowed, reason: `${this.name} has no policies` }
     const found = decidingEntry(policies, access, sourceIp)
     if (!found) return { isAllowed, reason: `no policy of ${this.name} applies to this from ${sourceIp}` }
-    const reason = `a policy of ${this.name} ${isAllowed ? 'allows' : 'denies'} it`
-    return { isAllowed, reason, policy: policyText(found.type, found.entry) }
+    return verdictOfEntry(this.name, found)
   }
 
   refusal(): string | undefined {

@@ -29,7 +29,7 @@ function overlap(one: PolicyEntry, other: PolicyEntry): boolean {
 }
 
 function coversName(wide: ResourcePattern, { alias, name, type }: ResourcePattern): boolean {
-  return type === 'Any' || matchesResource(wide, { type, name: alias ?? name })
+  return type === 'Any' ? wide.type === 'Any' : matchesResource(wide, { type, name: alias ?? name })
 }
 
 function coversAction(wide: PolicyEntry, { actions }: PolicyEntry): boolean {

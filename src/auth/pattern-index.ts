@@ -9,7 +9,7 @@ export class PatternIndex<Entry extends { readonly resource: ResourcePattern }> 
   constructor(entries: readonly Entry[]) {
     for (const entry of entries) {
       const { alias, kind, name } = entry.resource
-      if (kind !== 'literal') this.#wildcards.push(entry)
+      if (kind !== 'literal' || entry.resource.type === 'Mqtt') this.#wildcards.push(entry)
       else
         for (const key of alias === undefined ? [name] : [name, alias])
           this.#byName.set(key, [...(this.#byName.get(key) ?? []), entry])

@@ -1,8 +1,12 @@
 import { MqError } from '../base/errors.ts'
 import { storedGroupNameOf, storedTopicNameOf } from '../protocol/model/written-names.ts'
+import { checkRuleFilter, matchesFilter } from './mqtt-filter.ts'
 
-/** Types of resources to which permissions apply (RocketMQ ResourceType). */
-export const RESOURCE_TYPES = ['Any', 'Cluster', 'Namespace', 'Topic', 'Group'] as const
+/** The types that only TernMQ has. `*` does not cover them, so that no policy for topics opens a virtual host. */
+const MESSAGING_TYPES = ['Queue', 'Exchange', 'Mqtt'] as const
+
+/** Types of resources to which permissions apply. The first five are RocketMQ's ResourceType. */
+export const RESOURCE_TYPES = ['Any', 'Cluster', 'Namespace', 'Topic', 'Group', ...MESSAGING_TYPES] as const
 export type ResourceType = (typeof RESOURCE_TYPES)[number]
 
 /** How a pattern's name is matched, in order of precedence. */
@@ -34,10 +38,14 @@ export function parseResourcePattern(text: string): ResourcePattern {
   if (colon < 1 || type === undefined || type === 'Any' || name === '') {
     throw new MqError(
       'invalidParameter',
-      `a resource must have the form Topic:name, Topic:prefix* or *, got "${text.slice(0, 100)}"`,
+      `a resource must have the form Topic:name, Topic:prefix* or *, with the type Topic, Group, Cluster, Queue, Exchange or Mqtt, got "${text.slice(0, 100)}"`,
     )
   }
   if (name === '*') return { type, kind: 'any', name: '' }
+  if (type === 'Mqtt') {
+    checkRuleFilter(name)
+    return { type, kind: 'literal', name }
+  }
   // Reject a `*` before the end: the name would look like a pattern, but be compared literally.
   if (name.slice(0, -1).includes('*')) {
     throw new MqError(
@@ -52,11 +60,22 @@ export function parseResourcePattern(text: string): ResourcePattern {
 
 function patternOf(type: ResourceType, kind: PatternKind, name: string): ResourcePattern {
   const alias = canonicalNameOf(type, name)
+  if (isInVhost(type)) return { type, kind, name: alias }
   return alias === name ? { type, kind, name } : { type, kind, name, alias }
 }
 
-/** Returns the name against which requests for a resource are checked: the alias of a Kafka name, if it has one. */
+export function isInVhost(type: ResourceType): type is 'Queue' | 'Exchange' {
+  return type === 'Queue' || type === 'Exchange'
+}
+
+/** Whether only TernMQ from 0.13.0 on knows this type. */
+export function isMessagingType(type: ResourceType): boolean {
+  return isInVhost(type) || type === 'Mqtt'
+}
+
+/** Returns the name against which requests are checked: the alias of a Kafka name, or a name with its virtual host. */
 export function canonicalNameOf(type: ResourceType, written: string): string {
+  if (isInVhost(type)) return written.includes('/') ? written : `/${written}`
   if (type === 'Topic') return storedTopicNameOf(written)
   return type === 'Group' ? storedGroupNameOf(written) : written
 }
@@ -75,6 +94,7 @@ export function isSameResource(held: string, written: string): boolean {
   const pattern = parseResourcePattern(written)
   const { kind, type } = pattern
   if (type === 'Any' || !held.startsWith(`${type}:`)) return held === resourcePatternText(pattern)
+  if (type === 'Mqtt') return held === resourcePatternText(pattern)
   const isPrefix = held.endsWith('*')
   const name = held.slice(type.length + 1, isPrefix ? -1 : undefined)
   return isPrefix === (kind !== 'literal') && canonicalNameOf(type, name) === storedNameOf(pattern)
@@ -90,9 +110,10 @@ export function resourcePatternText({ type, kind, name }: ResourcePattern): stri
 }
 
 export function matchesResource(pattern: ResourcePattern, resource: Resource): boolean {
-  if (pattern.type === 'Any') return true
+  if (pattern.type === 'Any') return !isMessagingType(resource.type)
   if (pattern.type !== resource.type) return false
   const { alias, kind, name } = pattern
+  if (pattern.type === 'Mqtt') return kind === 'any' || matchesFilter(name, resource.name)
   if (kind === 'literal') return resource.name === name || (alias !== undefined && resource.name === alias)
   return resource.name.startsWith(name) || (alias !== undefined && resource.name.startsWith(alias))
 }
@@ -102,6 +123,9 @@ export function matchesResource(pattern: ResourcePattern, resource: Resource): b
  * before a prefix, a longer prefix before a shorter one.
  */
 export function comparePrecedence(one: ResourcePattern, other: ResourcePattern): number {
+  // Filters can overlap without one being narrower, so they all have one rank, at which Deny wins.
+  if (one.type === 'Mqtt' || other.type === 'Mqtt')
+    return Number(one.type === 'Mqtt') - Number(other.type === 'Mqtt')
   return rankOf(one) - rankOf(other) || storedNameOf(other).length - storedNameOf(one).length
 }
 

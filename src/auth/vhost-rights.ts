@@ -2,9 +2,19 @@ import type { NamePattern } from '../base/name-pattern.ts'
 import { copiedString } from '../base/own-memory.ts'
 import type { Principal } from './authority.ts'
 import { NO_GRANTS, permissionPattern, type VhostAction, type VhostGrants } from './vhost-grants.ts'
+import {
+  entryInVhost,
+  hasMessagingEntry,
+  opensVhost,
+  VHOST_OPERATIONS,
+  type VhostOperation,
+  type VhostResource,
+} from './vhost-policies.ts'
 
 /** Maximum number of match results cached per pattern. The limit is needed because clients choose the names. */
 const CACHED_RESULTS_MAX = 1024
+
+type RightsOwner = Pick<Principal, 'grants' | 'isSuper' | 'isUnrestricted' | 'name' | 'policies'>
 
 type RouteRules = Readonly<Record<'write' | 'read', NameRule>>
 
@@ -15,14 +25,14 @@ interface VhostRules extends Readonly<Record<VhostAction, NameRule>> {
 /** A user's compiled virtual host permissions, with match results that all the user's connections share. */
 export class VhostRights {
   readonly tags: readonly string[]
-  readonly #username: string
+  readonly #user: RightsOwner
   readonly #grants: VhostGrants
   readonly #hasFullAccess: boolean
   readonly #byVhost = new Map<string, VhostRules>()
 
   /** Permissions apply even if `authorizationEnabled` is off, so that users imported from RabbitMQ gain no access. */
-  constructor(user: Pick<Principal, 'grants' | 'isSuper' | 'isUnrestricted' | 'name'>) {
-    this.#username = user.name
+  constructor(user: RightsOwner) {
+    this.#user = user
     this.#grants = user.grants ?? NO_GRANTS
     this.#hasFullAccess = user.isSuper || (user.isUnrestricted === true && !user.grants)
     this.tags = this.#hasFullAccess
@@ -31,18 +41,36 @@ export class VhostRights {
   }
 
   mayEnter(vhost: string): boolean {
-    return this.#hasFullAccess || this.#rulesOf(vhost) !== undefined
+    if (this.#hasFullAccess || this.#rulesOf(vhost) !== undefined) return true
+    const { policies } = this.#user
+    return policies !== undefined && hasMessagingEntry(policies) && opensVhost(policies, vhost)
   }
 
-  may(action: VhostAction, vhost: string, name: string): boolean {
-    return this.#hasFullAccess || this.#rulesOf(vhost)?.[action].allows(name) === true
+  /** A policy for the resource decides. Without one, the user's permission for the virtual host does. */
+  may(operation: VhostOperation, resource: VhostResource, ip: string): boolean {
+    return this.byPolicy(operation, resource, ip) ?? this.byPermission(operation, resource)
   }
 
-  /** Whether the user may use a routing key. An exchange without a topic permission allows all keys. */
+  /** Returns undefined if no policy applies. */
+  byPolicy(operation: VhostOperation, resource: VhostResource, ip: string): boolean | undefined {
+    const { policies } = this.#user
+    if (!policies || !hasMessagingEntry(policies)) return undefined
+    const found = entryInVhost(policies, VHOST_OPERATIONS[operation].anyOf, resource, ip)
+    return found && found.entry.decision === 'Allow'
+  }
+
+  byPermission(operation: VhostOperation, { name, vhost }: VhostResource): boolean {
+    return (
+      this.#hasFullAccess ||
+      this.#rulesOf(vhost)?.[VHOST_OPERATIONS[operation].permission].allows(name) === true
+    )
+  }
+
+  /** Whether a topic permission leaves a routing key to a user who may use the exchange. */
   mayRoute(action: 'write' | 'read', vhost: string, exchange: string, key: string): boolean {
-    if (this.#hasFullAccess) return true
-    const rules = this.#rulesOf(vhost)
-    return rules !== undefined && rules.byExchange.get(exchange)?.[action].allows(key) !== false
+    return (
+      this.#hasFullAccess || this.#rulesOf(vhost)?.byExchange.get(exchange)?.[action].allows(key) !== false
+    )
   }
 
   #rulesOf(vhost: string): VhostRules | undefined {
@@ -52,7 +80,7 @@ export class VhostRights {
   #compile(vhost: string): VhostRules | undefined {
     const permission = this.#grants.permissions.find((each) => each.vhost === vhost)
     if (!permission) return undefined
-    const variables = { username: this.#username, vhost }
+    const variables = { username: this.#user.name, vhost }
     const byExchange = new Map<string, RouteRules>()
     for (const { exchange, read, write } of this.#grants.topicPermissions.filter(
       (each) => each.vhost === vhost,

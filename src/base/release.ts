@@ -38,6 +38,7 @@ export const RELEASE: Release = {
     'kafka-cluster',
     'local-topics',
     'long-names',
+    'messaging-policies',
     'queue-rules',
     'queues',
     'segments',

@@ -10,11 +10,14 @@ import { UserDirectory } from '../auth/user-directory.ts'
 import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserView } from '../auth/user-view.ts'
 import { VhostAccounts } from '../auth/vhost-accounts.ts'
+import { MESSAGING_POLICIES } from '../auth/vhost-policies.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Random } from '../base/host.ts'
+import type { FormatFeature } from '../base/release.ts'
 import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import { passwordTablesOf } from '../broker/tables/lifecycle/password-feature.ts'
+import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { originKeyOf } from '../protocol/frame/origin.ts'
 import type { HandlersByCode } from '../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
@@ -121,6 +124,8 @@ export class Auth {
       ...{ ...this.accounts, initialUser },
       isCopy: (username) => this.#isReplicatedUser(username),
       clusterIds: () => this.view?.clusterIds ?? [],
+      useMessagingPolicies: () => this.#useFeature(MESSAGING_POLICIES),
+      features: () => this.#broker?.features ?? [],
       digest: () => copies?.digest(),
     })
   }
@@ -139,6 +144,17 @@ export class Auth {
       }
       passwords.onRevision()
     }
+  }
+
+  /** In a catalogue, all broker groups and NameServers get the users, so its level must allow the feature too. */
+  #useFeature(feature: FormatFeature): void {
+    const level = this.#broker?.catalogue.get(CLUSTER, '')?.level ?? feature.level
+    if (level < feature.level)
+      throw new MqError(
+        'notSupported',
+        `${feature.name} needs feature level ${feature.level} in the catalogue. Run: ternmq cluster upgrade`,
+      )
+    this.#broker?.store.features.use(feature)
   }
 
   #isReplicatedUser(username = ''): boolean {

@@ -1,5 +1,6 @@
 import { isSameResource } from '../../auth/resource.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { expandVhost } from '../../auth/vhost-policies.ts'
+import { ALL_RIGHTS, RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
@@ -20,7 +21,10 @@ const subjectOption = required('subject', 'user, as User:name')
 
 const rightsOptions = {
   subject: subjectOption,
-  resources: required('resources', 'resources such as Topic:orders,Group:billing,Topic:* joined by commas'),
+  resources: required(
+    'resources',
+    'resources such as Topic:orders*,Group:billing,Queue:jobs,Vhost:shop,Mqtt:home/# joined by commas',
+  ),
   actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
   decision: oneOf(
     'Allow',
@@ -57,10 +61,11 @@ function rightsVerb(
   })
 }
 
-async function putRights(context: VerbContext, input: AclGrantInput, code: number): Promise<Output> {
+async function putRights(context: VerbContext, given: AclGrantInput, code: number): Promise<Output> {
   const { cluster, warn } = context
-  const { subject } = input
-  const resources = splitCommaList(input.resources)
+  const { subject } = given
+  const resources = splitCommaList(given.resources).flatMap(expandVhost)
+  const input = { ...given, resources: resources.join() }
   const isChange = code === RequestCode.AUTH_UPDATE_ACL
   /** The former permissions of each changed master. */
   const before: (Row[] | undefined)[] = []
@@ -112,7 +117,7 @@ async function currentRights(
   { address, brokerName }: BrokerAddress,
   subject: string,
 ): Promise<Row[]> {
-  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject })
+  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject, [ALL_RIGHTS]: true })
   return objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, brokerName))
 }
 
@@ -158,16 +163,10 @@ const revoke = deletion('acl', 'revoke', {
       isRemoval: true,
       async applyTo(server) {
         const held = await currentRights(cluster, server, subject)
-        const remove = (policyType?: string) =>
-          cluster.broker(server.address, RequestCode.AUTH_DELETE_ACL, { subject, resource, policyType })
-        // Also revoke an Allow in the user's Default policy, which would keep the access open. Keep a Deny there.
-        const isAllowed =
-          resource !== undefined &&
-          held.some((right) => right.decision === 'Allow' && isForResource(right, resource, 'Default'))
-        const isHeld = held.some((right) => isForResource(right, resource))
-        if (isAllowed) await remove('Default')
-        if (isHeld) await remove()
-        return isAllowed || isHeld
+        const results: boolean[] = []
+        for (const each of resource === undefined ? [undefined] : expandVhost(resource))
+          results.push(await revokeAt(cluster, server, { subject, resource: each }, held))
+        return results.includes(true)
       },
     })
     const which = resource === undefined ? '' : ` for ${resource}`
@@ -176,6 +175,26 @@ const revoke = deletion('acl', 'revoke', {
     return done(`Removed permissions of ${subject} on ${names}.`, { brokers })
   },
 })
+
+/** @returns whether the user had a permission for the resource, or without a resource any permission */
+async function revokeAt(
+  cluster: Cluster,
+  { address }: BrokerAddress,
+  fields: { readonly subject: string; readonly resource: string | undefined },
+  held: readonly Row[],
+): Promise<boolean> {
+  const { resource } = fields
+  const remove = (policyType?: string) =>
+    cluster.broker(address, RequestCode.AUTH_DELETE_ACL, { ...fields, policyType })
+  // Also revoke an Allow in the user's Default policy, which would keep the access open. Keep a Deny there.
+  const isAllowed =
+    resource !== undefined &&
+    held.some((right) => right.decision === 'Allow' && isForResource(right, resource, 'Default'))
+  const isHeld = held.some((right) => isForResource(right, resource))
+  if (isAllowed) await remove('Default')
+  if (isHeld) await remove()
+  return isAllowed || isHeld
+}
 
 const list = verb('acl', 'list', {
   about: 'list the permissions on each broker',
@@ -204,8 +223,15 @@ const list = verb('acl', 'list', {
         const { subjectFilter, resourceFilter } = input
         const { body } =
           input.subject === undefined
-            ? await cluster.broker(address, RequestCode.AUTH_LIST_ACL, { subjectFilter, resourceFilter })
-            : await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject: input.subject })
+            ? await cluster.broker(address, RequestCode.AUTH_LIST_ACL, {
+                subjectFilter,
+                resourceFilter,
+                [ALL_RIGHTS]: true,
+              })
+            : await cluster.broker(address, RequestCode.AUTH_GET_ACL, {
+                subject: input.subject,
+                [ALL_RIGHTS]: true,
+              })
         return objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, brokerName))
       },
     )

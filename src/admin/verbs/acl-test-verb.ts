@@ -1,4 +1,4 @@
-import { parseResourcePattern, storedPatternText } from '../../auth/resource.ts'
+import { isMessagingType, parseResourcePattern, storedPatternText } from '../../auth/resource.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { mergeListsOfServers, type Server } from '../cluster/ask-all.ts'
@@ -14,7 +14,10 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
   needs: 'Only TernMQ brokers have this. With RocketMQ, read the policies: ternmq acl list',
   options: {
     user: required('name', 'name of a user, or access key of an account of plain_acl.yml'),
-    resource: required('resource', 'a single resource: Topic:name, Group:name or Cluster:name'),
+    resource: required(
+      'resource',
+      'a single resource: Topic:name, Group:name, Cluster:name, Queue:name, Exchange:name or Mqtt:name',
+    ),
     action: { ...oneOf('Pub', actions, 'what the user does'), isRequired: true, fallback: undefined },
     sourceIp: text('ip', 'address from which the user connects (default: yours)'),
     ...brokerOptions,
@@ -28,7 +31,8 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
   async run(context, { action, resource, sourceIp, user, ...chosen }) {
     const { cluster } = context
     // Translate the resource to its stored name, as the Kafka gateway does.
-    const stored = storedPatternText(parseResourcePattern(resource))
+    const pattern = parseResourcePattern(resource)
+    const stored = storedPatternText(pattern)
     const fields = { username: user.replace(/^User:/, ''), resource: stored, action, sourceIp }
     const ask = async ({ address }: Server): Promise<JsonFields[]> => {
       const { body } = await cluster.broker(address, RequestCode.TERN_TEST_PERMISSION, fields)
@@ -37,7 +41,10 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
     const brokers = await cluster.readableBrokers(chosen)
     const leaveOut = (name: string, { message }: Error): void =>
       context.warn(`${name} is left out: ${message}`)
-    const namesrvs = chosen.broker === undefined ? await namesrvsWithUsers(cluster, leaveOut) : []
+    const namesrvs =
+      chosen.broker === undefined && !isMessagingType(pattern.type)
+        ? await namesrvsWithUsers(cluster, leaveOut)
+        : []
     const found = await mergeListsOfServers(context, brokers, ask, namesrvs)
     const rows = found.map(({ item, server }) => ({
       broker: server.brokerName,

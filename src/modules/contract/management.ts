@@ -1,7 +1,10 @@
 import type { AccessControl } from '../../access/access-control.ts'
 import type { Caller, CallerSource } from '../../access/caller.ts'
 import type { AccountAdmin } from '../../auth/account-admin.ts'
+import type { Verdict } from '../../auth/authority.ts'
+import type { Action } from '../../auth/policy.ts'
 import type { AdminCall } from '../../auth/requests/admin-call.ts'
+import type { Resource } from '../../auth/resource.ts'
 import type { VhostAccounts } from '../../auth/vhost-accounts.ts'
 import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
@@ -68,8 +71,17 @@ export interface AdminRequests {
   readonly calls: readonly AdminCall[]
   /** Creates the request handlers for one broker, usually with `jsonHandlers`. */
   handlers(parts: AdminParts): HandlersByCode
+  /** Answers `acl test` as the module's gateways would decide. Undefined for a resource type of another module. */
+  verdict?(parts: AdminParts, test: PermissionTest): Verdict | undefined
   /** Returns which virtual-host queues the sender may see in other modules' reports. At most one module has it. */
   visibleQueues?(parts: AdminParts, request: Request): VisibleQueues
+}
+
+export interface PermissionTest {
+  readonly username: string
+  readonly resource: Resource
+  readonly action: Action
+  readonly ip: string
 }
 
 export interface VisibleQueues {

@@ -302,3 +302,6 @@ export const WITH_KAFKA = 'withKafka'
  * TernMQ extension.
  */
 export const INITIAL_USER = 'initialUser'
+
+/** Field of AUTH_GET_ACL and AUTH_LIST_ACL that also asks for RabbitMQ's permissions and the rules of devices. */
+export const ALL_RIGHTS = 'withOtherRights'

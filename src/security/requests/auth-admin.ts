@@ -7,12 +7,16 @@ import { parseResourcePattern } from '../../auth/resource.ts'
 import { checkUsername, decodeUserChange, type User, type UserChange, userInfoJson } from '../../auth/user.ts'
 import type { UserEdit } from '../../auth/user-directory.ts'
 import { deleteUser, type UserTables } from '../../auth/user-entries.ts'
+import { hasMessagingEntry } from '../../auth/vhost-policies.ts'
 import { MqError } from '../../base/errors.ts'
+import type { PasswordFeature } from '../../broker/tables/lifecycle/password-feature.ts'
 import { ignoredChange } from '../../protocol/frame/ignored-change.ts'
 import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
-import { INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
+import { ALL_RIGHTS, INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
 import { ACCESS_KEY } from '../../protocol/frame/signature.ts'
+import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
+import { otherPoliciesOf, revokeGrants } from './other-rights.ts'
 import type { SecretReads } from './secret-reads.ts'
 
 /** Tables of users and policies that the requests manage. */
@@ -26,6 +30,10 @@ export interface AuthAdminPort extends AccountAdmin {
   readonly isCopy: (username?: string) => boolean
   /** The ids of the catalogues from which this server gets users. */
   readonly clusterIds: () => readonly string[]
+  /** @throws MqError notSupported if a server that gets the users could not read policies for queues and MQTT */
+  readonly useMessagingPolicies: () => void
+  /** The features of the broker. Empty on a NameServer. */
+  readonly features: () => readonly PasswordFeature[]
   /** Returns a digest of the replicated users (`UserReplication.digest`). Undefined without `haSecret`. */
   readonly digest: () => string | undefined
 }
@@ -59,6 +67,19 @@ function changeUser(port: AuthAdminPort, username: string, edit: UserEdit): Resp
   return port.directory.change([username], edit)?.then(() => ({})) ?? {}
 }
 
+/** After a change of a user, removes what the rules of features allow that user. */
+async function withRulesRevoked(
+  port: AuthAdminPort,
+  username: string,
+  isDeleted: boolean,
+  change: Response | Promise<Response>,
+): Promise<Response> {
+  const response = await change
+  if (!port.isCopy(username))
+    for (const feature of port.features()) await feature.revoke?.(username, isDeleted)
+  return response
+}
+
 function userHandlers(port: AuthAdminPort): HandlersByCode {
   const { users, authority, directory } = port
   const changeFor = (request: Request, change: UserChange, edit: UserEdit): Response | Promise<Response> => {
@@ -80,7 +101,13 @@ function userHandlers(port: AuthAdminPort): HandlersByCode {
       const change = decodeUserChange(request.body)
       return changeFor(request, change, (tables, username) => tables.users.update(username, change))
     },
-    [RequestCode.AUTH_DELETE_USER]: (request) => changeFor(request, {}, deleteUser),
+    [RequestCode.AUTH_DELETE_USER]: (request) => {
+      const username = usernameField(request)
+      // Rules can exist for a name without a user, such as that of a certificate. They are not this request's.
+      const existed = users.get(username) !== undefined
+      const deleted = changeFor(request, {}, deleteUser)
+      return existed ? withRulesRevoked(port, username, true, deleted) : deleted
+    },
     [RequestCode.AUTH_GET_USER]: (request) => {
       const user = users.get(usernameField(request))
       if (!user) return {}
@@ -119,30 +146,56 @@ function aclHandlers(port: AuthAdminPort): HandlersByCode {
   const { acls, directory } = port
   const put = (request: Request): Response | Promise<Response> => {
     const { policies, subject } = decodeAcl(request.body, request.optionalText('subject') ?? '')
+    if (hasMessagingEntry(policies)) port.useMessagingPolicies()
     return changeUser(port, usernameOf(subject), (tables) =>
       tables.acls.put({ subject: subjectOf(userOf(tables, subject)), policies }),
     )
   }
+  const othersOf = (isWanted: (subject: string) => boolean, resourceFilter: string): FastJsonObject[] =>
+    port.users.list().flatMap((user) => {
+      const subject = subjectOf(user.username)
+      const policies = (isWanted(subject) ? otherPoliciesOf(user, port.features()) : []).map((each) => ({
+        ...each,
+        entries: each.entries.filter(({ resource }) => resource.includes(resourceFilter)),
+      }))
+      return policies.length > 0 ? { policies, subject } : []
+    })
+  const listed = (found: FastJsonObject[]): Response =>
+    found.length > 0 ? { body: fastJsonBytes(found) } : {}
   return {
     [RequestCode.AUTH_CREATE_ACL]: put,
     [RequestCode.AUTH_UPDATE_ACL]: put,
     [RequestCode.AUTH_DELETE_ACL]: (request) => {
       const [subject, resource] = [request.text('subject'), request.optionalText('resource')]
       const type = parsePolicyType(request.optionalText('policyType'))
-      return changeUser(port, usernameOf(subject), (tables) => {
-        const username = userOf(tables, subject)
+      const username = usernameOf(subject)
+      const user = resource ? undefined : port.users.get(username)
+      const hasOthers = user !== undefined && otherPoliciesOf(user, port.features()).length > 0
+      const changed = changeUser(port, username, (tables) => {
+        userOf(tables, subject)
         const pattern = resource ? parseResourcePattern(resource) : undefined
-        if (!directory.isInCatalogue || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
+        if (!pattern) revokeGrants(tables, username)
+        const mayLack = directory.isInCatalogue || hasOthers
+        if (!mayLack || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
       })
+      return hasOthers ? withRulesRevoked(port, username, false, changed) : changed
     },
     [RequestCode.AUTH_GET_ACL]: (request) => {
       const username = userOf(port, request.text('subject'))
+      const subject = subjectOf(username)
       const policies = acls.get(username)
-      return policies ? { body: fastJsonBytes(aclJson({ subject: subjectOf(username), policies })) } : {}
+      const own = policies ? [aclJson({ subject, policies })] : []
+      if (!request.optionalText(ALL_RIGHTS)) return own[0] ? { body: fastJsonBytes(own[0]) } : {}
+      return listed([...own, ...othersOf((each) => each === subject, '')])
     },
     [RequestCode.AUTH_LIST_ACL]: (request) => {
-      const found = acls.list(request.optionalText('subjectFilter'), request.optionalText('resourceFilter'))
-      return found.length > 0 ? { body: fastJsonBytes(found.map(aclJson)) } : {}
+      const [subjects = '', resources = ''] = ['subjectFilter', 'resourceFilter'].map((name) =>
+        request.optionalText(name),
+      )
+      const others = request.optionalText(ALL_RIGHTS)
+        ? othersOf((each) => each.includes(subjects), resources)
+        : []
+      return listed([...acls.list(subjects, resources).map(aclJson), ...others])
     },
   }
 }

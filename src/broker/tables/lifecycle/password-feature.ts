@@ -13,9 +13,15 @@ export interface PasswordTable extends KeyedTable<string> {
   detached(): KeyedTable<string>
 }
 
+export type ListedRight = { readonly resource: string; readonly actions: string[]; readonly decision: string }
+
 /** A feature with logins of its own. */
 export interface PasswordFeature extends BrokerFeature {
   readonly passwords?: PasswordTable
+  /** Lists what the feature's own rules give a broker user, in the words of policies. */
+  rightsOf?(username: string): readonly ListedRight[]
+  /** Removes what those rules allow a broker user. Denials stay. */
+  revoke?(username: string, isDeleted: boolean): unknown
 }
 
 export function passwordTablesOf(features: readonly PasswordFeature[]): PasswordTable[] {

@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../../protocol/json/json-fields.ts'
 import { RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
-import { permissionTestHandlers } from './admin/permission-test.ts'
+import { type ModuleVerdict, permissionTestHandlers } from './admin/permission-test.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { RequestAudit, type RequestAuditParts } from './audit/request-audit.ts'
 import { RequestGuard } from './guard/request-guard.ts'
@@ -11,14 +11,16 @@ import { QuotaThrottle } from './quotas/quota-throttle.ts'
 import type { RequestTable } from './requests.ts'
 
 /** What a server gives its gateway for permission checks and the audit log. */
-export type GuardParts = Pick<RequestAuditParts, 'access' | 'requests' | 'showsSetting' | 'sources'>
+export type GuardParts = Pick<RequestAuditParts, 'access' | 'requests' | 'showsSetting' | 'sources'> & {
+  readonly moduleVerdict?: ModuleVerdict
+}
 
 /** A broker's or NameServer's request dispatcher. Applies permissions, quotas and auditing before each handler. */
 export class GuardedDispatcher extends RequestDispatcher {
   readonly senders: SenderPermissions
   readonly #requests: RequestTable
 
-  constructor(given: Omit<RequestAuditParts, 'declarationOf'>) {
+  constructor(given: Omit<RequestAuditParts, 'declarationOf'> & GuardParts) {
     const { access, requests, sources } = given
     const { declarationOf } = requests
     const { auditLog, authority, host, quotas } = access
@@ -35,7 +37,7 @@ export class GuardedDispatcher extends RequestDispatcher {
     quotas?.onChange(quotasChanged)
     quotasChanged()
     this.senders = new SenderPermissions(given)
-    this.add(permissionTestHandlers(authority, sources))
+    this.add(permissionTestHandlers(authority, sources, given.moduleVerdict))
     this.add(auditLogHandlers(auditLog, this.senders))
   }
 

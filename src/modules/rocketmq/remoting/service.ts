@@ -3,7 +3,7 @@ import { ADVERTISED_INFO, TERNMQ_VERSION_INFO } from '../../../protocol/body/clu
 import type { Request } from '../../../protocol/frame/request.ts'
 import { roleCheck } from '../../contract/admin-handlers.ts'
 import type { GatewayContext, GatewayFactory } from '../../contract/gateway.ts'
-import type { VisibleQueues } from '../../contract/management.ts'
+import type { AdminParts, VisibleQueues } from '../../contract/management.ts'
 import type { LeaderWait, Router, Service, ServiceContext } from '../../contract/service.ts'
 import { alertHandlers } from './admin/alert-requests.ts'
 import { protocolHandlers } from './admin/protocol-requests.ts'
@@ -47,7 +47,13 @@ export class RocketmqService implements Service {
     const sources = new SourceAddresses(originKey)
     const gateway: RocketmqGateway = new RocketmqGateway(broker, {
       ...{ turn, budget, cluster, config },
-      guard: { access, requests: this.#requests, sources, showsSetting },
+      guard: {
+        access,
+        requests: this.#requests,
+        sources,
+        showsSetting,
+        moduleVerdict: (test) => management.requests.map((each) => each.verdict?.(parts, test)).find(Boolean),
+      },
       memberPort: this.#memberPort,
       holdersFor: (request) =>
         broker.retention.holders.textFor(({ name, owner }) =>
@@ -61,7 +67,7 @@ export class RocketmqService implements Service {
         [TERNMQ_VERSION_INFO]: broker.store.features.release.version,
       }),
     })
-    const parts = { access, broker, management, senders: gateway.senders }
+    const parts: AdminParts = { access, broker, management, senders: gateway.senders }
     const ofQueues = management.requests.find((each) => each.visibleQueues)
     const visibleQueues = (request: Request): VisibleQueues =>
       ofQueues?.visibleQueues?.(parts, request) ?? NO_QUEUES

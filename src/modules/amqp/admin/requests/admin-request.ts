@@ -76,7 +76,11 @@ export class AdminRequest implements Actor, VisibleQueues {
 
   maySee(vhost: string, name: string): boolean {
     const host = this.amqp.vhosts.find(vhost)
-    return host !== undefined && this.#login !== undefined && new VhostPermit(this.#login, host).sees(name)
+    return (
+      host !== undefined &&
+      this.#login !== undefined &&
+      new VhostPermit(this.#login, host).sees('queue', name)
+    )
   }
 
   /** Whether the user may see a queue's name. If its virtual host was deleted, only administrators may. */

@@ -15,8 +15,10 @@ export const bindingOperations: VhostOperations<
     return requestedPage(adminRequest.broker, request, {
       items: request.optionalText('destination') ? bindings.to(sought.kind, sought.destination) : ofSource,
       nameOf: ({ destination, key, source }) => `${source}\0${destination}\0${key}`,
-      isVisible: ({ destination, source }) =>
-        (!hasSource || source === sought.source) && permit.sees(source) && permit.sees(destination),
+      isVisible: ({ destination, kind, source }) =>
+        (!hasSource || source === sought.source) &&
+        permit.sees('exchange', source) &&
+        permit.sees(kind, destination),
       rowOf: (binding) => {
         const { destination, key: routingKey, kind, source: exchange } = binding
         return { vhost: host.name, exchange, routingKey, kind, destination, arguments: binding.arguments }

@@ -13,7 +13,7 @@ export const exchangeOperations: VhostOperations<RequestName> = {
     return requestedPage(adminRequest.broker, request, {
       items: host.exchanges.all(),
       nameOf: ({ name }) => name || DEFAULT_EXCHANGE,
-      isVisible: ({ name }) => permit.sees(name),
+      isVisible: ({ name }) => permit.sees('exchange', name),
       rowOf: (exchange) => rowOf(host, exchange),
     })
   },
@@ -41,7 +41,7 @@ export const exchangeOperations: VhostOperations<RequestName> = {
 
   TERN_DELETE_EXCHANGE(request, adminRequest) {
     const [{ host, permit }, name] = [adminRequest.openVhost(), exchangeOf(request)]
-    permit.require('configure', 'exchange', name)
+    permit.require('delete', 'exchange', name)
     const isMissing = !host.exchanges.find(name)
     host.exchanges.delete(name, { ifUnused: request.boolean('ifUnused') })
     return { isMissing }

@@ -26,7 +26,7 @@ export const queueOperations: VhostOperations<RequestName> = {
       items: host.queues.all(),
       nameOf: ({ name }) => name,
       figureOf: sort === 'name' ? undefined : (queue) => amountsOf(host.queues.statusOf(queue))[sort],
-      isVisible: ({ name }) => permit.sees(name),
+      isVisible: ({ name }) => permit.sees('queue', name),
       rowOf: (queue) => rowOf(host, queue),
     })
   },
@@ -85,7 +85,7 @@ export const queueOperations: VhostOperations<RequestName> = {
 
   TERN_DELETE_QUEUE(request, adminRequest) {
     const [{ host, permit }, name] = [adminRequest.openVhost(), nameOf(request, 'queue')]
-    permit.require('configure', 'queue', name)
+    permit.require('delete', 'queue', name)
     const conditions = { ifEmpty: request.boolean('ifEmpty'), ifUnused: request.boolean('ifUnused') }
     const isMissing = !host.queues.find(name)
     return { isMissing, messages: host.queues.delete(name, adminRequest.queueUser, conditions) }

@@ -7,6 +7,7 @@ import { AdminRequest, type VhostOperation } from './admin-request.ts'
 import { bindingOperations } from './binding-operations.ts'
 import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
+import { vhostVerdict } from './permission-verdict.ts'
 import { queueOperations } from './queue-operations.ts'
 import { vhostOperations } from './vhost-operations.ts'
 
@@ -31,5 +32,6 @@ export const amqpRequests: AdminRequests = {
     jsonHandlers(parts.broker, amqpCalls, (name, request) =>
       operations[name](request, new AdminRequest(parts, request)),
     ),
+  verdict: vhostVerdict,
   visibleQueues: (parts, request) => new AdminRequest(parts, request),
 }

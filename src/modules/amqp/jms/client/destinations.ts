@@ -51,11 +51,10 @@ export class Destinations {
   }
 
   admitWriting(destination: Destination): void {
-    const { host, permit } = this.#session
+    const { permit } = this.#session
     const { kind, name } = destination
-    if (kind === 'queue') {
-      if (!permit.login.may('write', host.name, 'amq.default')) permit.require('write', 'queue', name)
-    } else if (isTemporary(destination)) this.#requireTemporaryQueue(destination)
+    if (kind === 'queue') permit.checkSend(name)
+    else if (isTemporary(destination)) this.#requireTemporaryQueue(destination)
     else {
       checkName('the name of a topic', name)
       permit.checkPublish(exchangeOf(destination), name)
@@ -179,7 +178,10 @@ export class Destinations {
     const report = ({ isDeleted, name, shape }: Queue): void => {
       const destination = destinationAt({ exchange: '', key: name })
       if (!isWatching || shape.space !== host.name) return
-      if (isTemporary(destination) || (hasQueues && !JMS_INTERNAL_QUEUE.test(name) && permit.sees(name)))
+      if (
+        isTemporary(destination) ||
+        (hasQueues && !JMS_INTERNAL_QUEUE.test(name) && permit.sees('queue', name))
+      )
         changed(destination, !isDeleted)
     }
     if (hasQueues) void queues.runInSlices(forEachInSteps(host.queues.all(), report))
@@ -246,7 +248,7 @@ export class Destinations {
   #admitDeletion(name: string): void {
     const { permit } = this.#session
     try {
-      permit.require('configure', 'queue', name)
+      permit.require('delete', 'queue', name)
     } catch (error) {
       if (!(error instanceof VhostDenial)) throw error
       permit.audit('queue.delete', error.subject, '', 'refused')

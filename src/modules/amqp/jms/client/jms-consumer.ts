@@ -208,7 +208,7 @@ export class JmsConsumer implements ReaderOwner {
         return
       if (JMS_INTERNAL_QUEUE.test(name) || !patterns.some((each) => patternReadsQueue(each.name, name)))
         return
-      if (permit.login.may('read', host.name, name) && host.queues.typeOf(queue) !== 'stream')
+      if (permit.may('read', 'queue', name) && host.queues.typeOf(queue) !== 'stream')
         this.#add(queue, { kind: 'queue', name })
     }
     const offerLate = (queue: Queue): void => this.#runOrClose(() => offer(queue))

@@ -32,7 +32,7 @@ export class VhostDeclarations {
   /** Deletes a queue. @returns the number of ready messages that it had */
   deleteQueue(name: string, conditions?: DeleteConditions): number {
     const { permit } = this.#client
-    permit.require('configure', 'queue', name)
+    permit.require('delete', 'queue', name)
     const found = permit.host.queues.find(name)
     const count = permit.host.queues.delete(name, this.#client, conditions)
     if (isDurable(found)) this.#onDurableChange('queue.delete', subjectOf('queue', name), `messages=${count}`)
@@ -61,7 +61,7 @@ export class VhostDeclarations {
 
   deleteExchange(name: string, ifUnused = false): void {
     const { permit } = this.#client
-    permit.require('configure', 'exchange', name)
+    permit.require('delete', 'exchange', name)
     const found = permit.host.exchanges.find(name)
     permit.host.exchanges.delete(name, { ifUnused })
     if (found?.isDurable) this.#onDurableChange('exchange.delete', subjectOf('exchange', name))

@@ -1,6 +1,7 @@
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
-import { VHOST_ACTIONS, type VhostAction } from '../../../../auth/vhost-grants.ts'
+import type { VhostAction } from '../../../../auth/vhost-grants.ts'
+import { VHOST_OPERATIONS, type VhostOperation, type VhostResource } from '../../../../auth/vhost-policies.ts'
 import { destinationAt, isTemporary } from '../jms-message/destination.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
@@ -8,6 +9,8 @@ import type { Table } from '../types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
 import type { VirtualHost } from '../virtual-host.ts'
+
+const OPERATIONS = Object.keys(VHOST_OPERATIONS) as VhostOperation[]
 
 /** The argument by which a queue or an exchange forwards messages to another exchange. */
 const FORWARDING_ARGUMENTS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchange' } as const
@@ -33,29 +36,36 @@ export function subjectOf(kind: DestinationKind, name: string): string {
 export class VhostPermit {
   readonly login: VhostLogin
   readonly host: VirtualHost
+  /** Reused, because each publish is checked. */
+  readonly #resource: { -readonly [Name in keyof VhostResource]: VhostResource[Name] }
 
   constructor(login: VhostLogin, host: VirtualHost) {
     this.login = login
     this.host = host
+    this.#resource = { kind: 'queue', vhost: host.name, name: '' }
   }
 
   /** Whether the user has any permission for a queue or an exchange. */
-  sees(name: string): boolean {
-    return VHOST_ACTIONS.some((action) => this.login.may(action, this.host.name, name || DEFAULT_EXCHANGE))
+  sees(kind: DestinationKind, name: string): boolean {
+    return OPERATIONS.some((operation) => this.may(operation, kind, name))
   }
 
-  /** Throws unless the user has a permission. Deleting needs `configure`; consuming and purging need `read`. */
-  require(action: VhostAction, kind: DestinationKind, given: string): void {
-    const name = kind === 'exchange' ? given || DEFAULT_EXCHANGE : given
-    if (!this.login.may(action, this.host.name, name)) throw this.#refusal(action, kind, name)
+  may(operation: VhostOperation, kind: DestinationKind, name: string): boolean {
+    return this.login.may(operation, this.#resourceOf(kind, name))
+  }
+
+  /** Throws unless the user has a permission. Consuming and purging need `read`. */
+  require(operation: VhostOperation, kind: DestinationKind, name: string): void {
+    if (!this.may(operation, kind, name))
+      throw this.#refusal(operation, kind, this.#resourceOf(kind, name).name)
   }
 
   checkInspect(kind: DestinationKind, name: string): void {
-    if (!this.sees(name)) this.require('configure', kind, name)
+    if (!this.sees(kind, name)) this.require('declare', kind, name)
   }
 
   checkDeclare(kind: DestinationKind, name: string, declared: Table): void {
-    this.require('configure', kind, name)
+    this.require('declare', kind, name)
     // Refuse the names of JMS temporary queues, or this queue could receive another client's late replies.
     if (kind === 'queue' && isTemporary(destinationAt({ exchange: '', key: name })))
       throw new HostError(
@@ -71,7 +81,7 @@ export class VhostPermit {
 
   /** Checks the permissions to bind or unbind. */
   checkBind({ destination, key, kind, source }: Binding): void {
-    this.require('write', kind, destination)
+    this.require('bind', kind, destination)
     this.checkSubscribe({ exchange: source, key })
   }
 
@@ -92,8 +102,15 @@ export class VhostPermit {
   }
 
   checkPublish(exchange: string, key: string): void {
+    if (exchange === '' && this.#isSendAllowedByPolicy(key)) return
     this.require('write', 'exchange', exchange)
     this.#requireKey('write', exchange, key)
+  }
+
+  /** For JMS and STOMP, which send to a queue without an exchange. */
+  checkSend(queue: string): void {
+    if (!this.#isSendAllowedByPolicy(queue) && !this.may('write', 'exchange', ''))
+      this.require('write', 'queue', queue)
   }
 
   /** Checks that the user may send a message with this `user_id` property. */
@@ -115,8 +132,22 @@ export class VhostPermit {
     if (typeof rule !== 'string' || rule === '' || this.host.queues.find(name)) return
     const target = deadLetterQueueOf(name, rule)
     this.require('read', 'queue', name)
-    this.require('configure', 'queue', target)
+    this.require('declare', 'queue', target)
     this.require('write', 'queue', target)
+  }
+
+  /** The default exchange reaches all queues, so a policy for the queue comes first. @throws VhostDenial for a Deny */
+  #isSendAllowedByPolicy(queue: string): boolean {
+    const isAllowed = this.login.byPolicy('write', this.#resourceOf('queue', queue))
+    if (isAllowed === false) throw this.#refusal('write', 'queue', queue)
+    return isAllowed === true
+  }
+
+  #resourceOf(kind: DestinationKind, name: string): VhostResource {
+    const resource = this.#resource
+    resource.kind = kind
+    resource.name = kind === 'exchange' ? name || DEFAULT_EXCHANGE : name
+    return resource
   }
 
   #requireKey(action: 'write' | 'read', exchange: string, key: string): void {
@@ -125,7 +156,8 @@ export class VhostPermit {
       throw this.#refusal(action, 'exchange', exchange, `topic '${key}' in `)
   }
 
-  #refusal(action: VhostAction, kind: DestinationKind, name: string, part = ''): VhostDenial {
+  #refusal(operation: VhostOperation, kind: DestinationKind, name: string, part = ''): VhostDenial {
+    const action = VHOST_OPERATIONS[operation].permission
     const reason = `${action} access to ${part}${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
     this.login.caller.logRefusal(reason)
     return new VhostDenial(reason, subjectOf(kind, name), action)

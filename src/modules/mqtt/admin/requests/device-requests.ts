@@ -1,15 +1,19 @@
+import type { Verdict } from '../../../../auth/authority.ts'
+import { checkRuleFilter } from '../../../../auth/mqtt-filter.ts'
+import { policyText } from '../../../../auth/policy.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { wordOf } from '../../../../base/written/values.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { requestedPage } from '../../../amqp/admin/requests/vhost-page.ts'
 import { jsonHandlers, roleCheck } from '../../../contract/admin-handlers.ts'
-import type { AdminParts } from '../../../contract/management.ts'
+import type { AdminParts, PermissionTest } from '../../../contract/management.ts'
 import { checkEditable, checkImport } from '../../model/devices/device-files.ts'
 import { DeviceGate } from '../../model/devices/device-gate.ts'
 import { deviceHashOf } from '../../model/devices/device-hash.ts'
+import type { DevicePermit } from '../../model/devices/device-permit.ts'
 import {
   checkDeviceUser,
-  checkRuleFilter,
+  type DeviceAction,
   PATTERNS_SECTION,
   RULE_ACCESSES,
   ruleLine,
@@ -92,27 +96,13 @@ const operations: Readonly<
     return { isMissing: !(await devices.rules.change(section, without)) }
   },
 
-  TERN_TEST_DEVICE(request, { access, broker, management }) {
-    const settings = settingsOf(management)
-    const gate = new DeviceGate({ access, accounts: management.hostAccounts, broker, settings })
-    const permit = gate.permitOf(
-      request.optionalText('username') ?? '',
-      request.optionalText('clientId') ?? '',
-    )
-    const topic = request.text('topicName')
-    const { bridge } = broker.feature(mqttModel).sessions
-    const [named, target] = [bridge?.topicNamedBy(topic), bridge?.topicFor(topic, permit)]
-    return (['read', 'write'] as const).map((action) => {
-      if (!permit.isValid) return { action, isAllowed: false, reason: 'this client cannot log in' }
-      const rule = permit.ruleFor(action, topic)
-      const reason = rule ? ruleLine(rule) : 'no rule applies'
-      if (!permit.may(action, topic)) return { action, isAllowed: false, reason }
-      const [used, right] = action === 'read' ? [named, 'Sub' as const] : [target, 'Pub' as const]
-      const refusal = used && permit.topicRefusal(used.name, right)
-      if (refusal) return { action, isAllowed: false, reason: refusal }
-      const note = named && !used ? `; does not reach topic ${named.name}: see mqttTopicMappings` : ''
-      return { action, isAllowed: true, reason: reason + note }
-    })
+  TERN_TEST_DEVICE(request, parts) {
+    const [user = '', clientId = ''] = [request.optionalText('username'), request.optionalText('clientId')]
+    const permit = gateOf(parts).permitOf(user, clientId)
+    return (['read', 'write'] as const).map((action) => ({
+      action,
+      ...verdictOf(parts, permit, action, request.text('topicName')),
+    }))
   },
 
   TERN_IMPORT_DEVICES(request, { broker, management }) {
@@ -143,6 +133,51 @@ export function deviceHandlers(parts: DeviceHandlerParts): HandlersByCode {
     if (edited) checkEditable(settingsOf(parts.management), edited)
     return operations[name](request, parts)
   })
+}
+
+/** Decides about an MQTT topic for `acl test`. */
+export function mqttVerdict(
+  parts: DeviceHandlerParts,
+  { action, ip, resource, username }: PermissionTest,
+): Verdict | undefined {
+  if (resource.type !== 'Mqtt') return undefined
+  if (action !== 'Pub' && action !== 'Sub')
+    throw new MqError('invalidParameter', 'MQTT topics have the actions Pub and Sub')
+  const permit = gateOf(parts).permitOf(username, '', { address: '', ip })
+  return verdictOf(parts, permit, action === 'Pub' ? 'write' : 'read', resource.name)
+}
+
+function gateOf({ access, broker, management }: DeviceHandlerParts): DeviceGate {
+  return new DeviceGate({
+    access,
+    accounts: management.hostAccounts,
+    broker,
+    settings: settingsOf(management),
+  })
+}
+
+function verdictOf(
+  { broker }: DeviceHandlerParts,
+  permit: DevicePermit,
+  action: DeviceAction,
+  topic: string,
+): Verdict {
+  if (!permit.isValid) return { isAllowed: false, reason: 'this client cannot log in' }
+  const reason = reasonOf(permit, action, topic)
+  if (!permit.may(action, topic)) return { isAllowed: false, reason }
+  const { bridge } = broker.feature(mqttModel).sessions
+  const named = bridge?.topicNamedBy(topic)
+  const used = action === 'read' ? named : bridge?.topicFor(topic, permit)
+  const refusal = used && permit.topicRefusal(used.name, action === 'read' ? 'Sub' : 'Pub')
+  if (refusal) return { isAllowed: false, reason: refusal }
+  const note = named && !used ? `; does not reach topic ${named.name}: see mqttTopicMappings` : ''
+  return { isAllowed: true, reason: reason + note }
+}
+
+function reasonOf(permit: DevicePermit, action: DeviceAction, topic: string): string {
+  const [rule, policy] = [permit.ruleFor(action, topic), permit.policyFor(action, topic)]
+  if (policy && rule?.access !== 'deny') return policyText(policy.type, policy.entry)
+  return rule ? ruleLine(rule) : 'no rule applies'
 }
 
 function settingsOf({ config }: DeviceHandlerParts['management']): DeviceSettings {

@@ -3,7 +3,7 @@ import { jsonHandlers } from '../../../contract/admin-handlers.ts'
 import type { AdminParts, AdminRequests } from '../../../contract/management.ts'
 import { sessionsReport } from '../../model/session-census.ts'
 import { deviceCalls, sessionCalls } from '../calls.ts'
-import { deviceHandlers } from './device-requests.ts'
+import { deviceHandlers, mqttVerdict } from './device-requests.ts'
 import { messageOperations } from './message-operations.ts'
 import { SessionAdminRequest, type SessionOperations } from './session-admin-request.ts'
 import { sessionOperations } from './session-operations.ts'
@@ -12,6 +12,7 @@ import { Tails } from './tails.ts'
 export const mqttRequests: AdminRequests = {
   calls: Object.values({ ...sessionCalls, ...deviceCalls }),
   handlers: (parts) => ({ ...sessionHandlers(parts), ...deviceHandlers(parts) }),
+  verdict: mqttVerdict,
 }
 
 function sessionHandlers(parts: AdminParts): HandlersByCode {

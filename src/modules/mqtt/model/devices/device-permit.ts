@@ -1,13 +1,15 @@
 import { Caller, type CallerSource } from '../../../../access/caller.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
 import type { Principal } from '../../../../auth/authority.ts'
+import type { DeviceNames } from '../../../../auth/mqtt-filter.ts'
+import { decidingEntry, type TypedEntry } from '../../../../auth/policy.ts'
+import { hasMessagingEntry, VHOST_OPERATIONS } from '../../../../auth/vhost-policies.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { type BridgePermit, mayReadOrigin, routingKeyOfName } from '../types/foreign.ts'
 import type { DeviceAccounts } from './device-accounts.ts'
 import {
   type DeviceAction,
-  type DeviceNames,
   type DeviceRule,
   decidingRule,
   NO_RULES,
@@ -20,6 +22,8 @@ const RESERVED_TOPICS = /^\$(SYS|share)(\/|$)/
 
 /** The MQTT topic on which a Mosquitto bridge reports whether it is connected. */
 const BRIDGE_STATE_TOPIC = /^\$SYS\/broker\/connection\/([^/]+)\/state$/
+
+const SHARED_EXCHANGE = { kind: 'exchange', vhost: DEFAULT_VHOST, name: TOPIC_EXCHANGE } as const
 
 /** What one MQTT client may do. Each check uses the current users and rules, so changes apply to open connections. */
 export class DevicePermit implements BridgePermit, DeviceNames {
@@ -80,7 +84,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
 
   /** Whether the client may subscribe. As Mosquitto's clients expect, filters with wildcards are not refused. */
   maySubscribe(filter: string): boolean {
-    if (this.isValid && (/[+#]/.test(filter) || this.ruleFor('read', filter)?.access !== 'deny')) return true
+    if (this.isValid && (/[+#]/.test(filter) || !this.#isDenied('read', filter))) return true
     this.caller.logRefusal(`${this.#clientDescription} may not subscribe to '${filter.slice(0, 200)}'`)
     return false
   }
@@ -127,16 +131,35 @@ export class DevicePermit implements BridgePermit, DeviceNames {
   may(action: DeviceAction, topic: string): boolean {
     if (!this.isValid) return false
     const rule = this.ruleFor(action, topic)
-    const isAllowed = rule ? rule.access !== 'deny' : this.#mayWithoutRule(action, topic)
+    const decision = this.policyFor(action, topic)?.entry.decision
+    if (decision === 'Deny') return false
+    const isAllowed = rule
+      ? rule.access !== 'deny'
+      : decision === 'Allow' || this.#mayWithoutRule(action, topic)
     if (action === 'read' || topic[0] !== '$' || !RESERVED_TOPICS.test(topic)) return isAllowed
     const bridge = BRIDGE_STATE_TOPIC.exec(topic)?.[1]
     return bridge !== undefined && (isAllowed || (!rule && bridge === this.clientId))
+  }
+
+  /** Finds the deciding `Mqtt:` policy of a broker user. A Deny of a policy or of a rule wins over any Allow. */
+  policyFor(action: DeviceAction, name: string): TypedEntry | undefined {
+    const policies = this.#principal?.policies
+    if (!policies || !hasMessagingEntry(policies)) return undefined
+    const { anyOf } = VHOST_OPERATIONS[action]
+    return decidingEntry(policies, { resource: { type: 'Mqtt', name }, anyOf }, this.#source.ip)
   }
 
   /** Finds the deciding ACL rule, without reloading the rules. As in Mosquitto, user rules precede patterns. */
   ruleFor(action: DeviceAction, topic: string): DeviceRule | undefined {
     if (!this.#userRules || this.#principal?.isSuper) return undefined
     return decidingRule(this.#userRules, action, topic) ?? decidingRule(this.#patterns, action, topic, this)
+  }
+
+  #isDenied(action: DeviceAction, topic: string): boolean {
+    return (
+      this.ruleFor(action, topic)?.access === 'deny' ||
+      this.policyFor(action, topic)?.entry.decision === 'Deny'
+    )
   }
 
   get #clientDescription(): string {
@@ -154,7 +177,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
   #mayRoute(user: Principal, action: DeviceAction, key: string): boolean {
     const rights = this.#accounts.parts.accounts.rightsOf(user)
     return (
-      rights.may(action, DEFAULT_VHOST, TOPIC_EXCHANGE) &&
+      rights.may(action, SHARED_EXCHANGE, this.#source.ip) &&
       rights.mayRoute(action, DEFAULT_VHOST, TOPIC_EXCHANGE, key)
     )
   }

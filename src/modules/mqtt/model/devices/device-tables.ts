@@ -9,10 +9,11 @@ import type {
   CatalogueDraft,
   CatalogueSection,
 } from '../../../../broker/tables/catalogue/section.ts'
-import type { PasswordFeature } from '../../../../broker/tables/lifecycle/password-feature.ts'
+import type { ListedRight, PasswordFeature } from '../../../../broker/tables/lifecycle/password-feature.ts'
 import { KeyedTable, type TableSpec } from '../../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../../broker/tables/metadata/table-codec.ts'
 import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../../../protocol/catalogue/access-kinds.ts'
+import { PATTERNS_SECTION, ruleLine, rulesIn, sectionOf } from './device-rules.ts'
 
 const ENTRIES_MAX = 250_000
 const ENTRIES_PER_COMMIT = 500
@@ -22,6 +23,16 @@ const IN_FORCE_KEY = ''
 
 /** The limit for the history of imported files. Each file takes three words: digest, time and group. */
 const FORMER_STAMP_WORDS_MAX = 150
+
+const RULE_ACTIONS = {
+  read: ['Sub'],
+  write: ['Pub'],
+  readwrite: ['Pub', 'Sub'],
+  deny: ['Pub', 'Sub'],
+} as const
+
+/** `#` does not match the topics that begin with `$`. */
+const DENY_ALL = ['deny #', 'deny $SYS/#']
 
 const codec = jsonEntries<string>({ read: (fields) => fields.text('text'), write: (text) => ({ text }) })
 
@@ -210,6 +221,33 @@ export class DeviceTables implements PasswordFeature {
     })
     this.tables = [this.passwords, this.rules]
     this.#runner = parts.scope.runner()
+  }
+
+  rightsOf(username: string): ListedRight[] {
+    if (this.#isDevice(username)) return []
+    return [sectionOf(username), PATTERNS_SECTION].flatMap((section) =>
+      rulesIn(this.rules.get(section)).map(({ access, filter }) => ({
+        resource: `Mqtt:${filter}`,
+        actions: [...RULE_ACTIONS[access]],
+        decision: access === 'deny' ? 'Deny' : 'Allow',
+      })),
+    )
+  }
+
+  revoke(username: string, isDeleted: boolean): unknown {
+    if (this.#isDevice(username) || !this.rules.isInForce) return undefined
+    // The rules for all clients stay for the others, so this user needs denials that cover them.
+    const isOpen =
+      !isDeleted && rulesIn(this.rules.get(PATTERNS_SECTION)).some(({ access }) => access !== 'deny')
+    return this.rules.change(sectionOf(username), (text) => {
+      const denials = rulesIn(text).filter(({ access }) => access === 'deny')
+      return [...new Set([...denials.map(ruleLine), ...(isOpen ? DENY_ALL : [])])].join('\n') || undefined
+    })
+  }
+
+  /** A device user hides a broker user of the same name, and owns the rules for that name. */
+  #isDevice(username: string): boolean {
+    return this.passwords.get(username) !== undefined
   }
 
   /** Runs an import after all earlier imports have ended. */

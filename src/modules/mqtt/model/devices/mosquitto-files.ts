@@ -1,3 +1,4 @@
+import { checkRuleFilter } from '../../../../auth/mqtt-filter.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
@@ -11,7 +12,6 @@ import { wordOf } from '../../../../base/written/values.ts'
 import { checkDeviceHash } from './device-hash.ts'
 import {
   checkDeviceUser,
-  checkRuleFilter,
   type DeviceRule,
   PATTERNS_SECTION,
   RULE_ACCESSES,

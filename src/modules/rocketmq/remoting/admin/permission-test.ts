@@ -1,14 +1,17 @@
 import { topicAccess } from '../../../../auth/accesses.ts'
 import { isAddressRange } from '../../../../auth/address-range.ts'
 import type { Authority, Verdict } from '../../../../auth/authority.ts'
-import { type Access, parseAction } from '../../../../auth/policy.ts'
+import { type Access, type Action, parseAction } from '../../../../auth/policy.ts'
 import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
-import { parseResourcePattern } from '../../../../auth/resource.ts'
+import { isMessagingType, parseResourcePattern } from '../../../../auth/resource.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { PermissionTest } from '../../../contract/management.ts'
 import type { SourceAddresses } from '../guard/source-addresses.ts'
+
+export type ModuleVerdict = (test: PermissionTest) => Verdict | undefined
 
 export const permissionTestRequests = {
   TERN_TEST_PERMISSION: asQuery(onCluster('Get')),
@@ -21,11 +24,18 @@ export const permissionTestRequests = {
 export function permissionTestHandlers(
   authority: Authority | undefined,
   sources: SourceAddresses,
+  ofModules?: ModuleVerdict,
 ): HandlersByCode {
   return {
     [RequestCode.TERN_TEST_PERMISSION]: (request) => {
       const sourceIp = givenIpOf(request) ?? sources.ofRequest(request).ip
-      const verdict = verdictOf(authority, request.text('username'), accessOf(request), sourceIp)
+      const [username, access] = [request.text('username'), accessOf(request)]
+      const { anyOf, resource } = access
+      const verdict = isMessagingType(resource.type)
+        ? ofModules?.({ username, resource, action: anyOf[0] as Action, ip: sourceIp })
+        : verdictOf(authority, username, access, sourceIp)
+      if (!verdict)
+        throw new MqError('notSupported', `this server has no resources of the type ${resource.type}`)
       return { body: Buffer.from(JSON.stringify({ ...verdict, sourceIp })) }
     },
   }
@@ -41,7 +51,7 @@ function verdictOf(authority: Authority | undefined, name: string, access: Acces
 
 function accessOf(request: Request): Access {
   const { kind, name, type } = parseResourcePattern(request.text('resource'))
-  if (kind !== 'literal' || type === 'Any')
+  if (kind !== 'literal' || type === 'Any' || (type === 'Mqtt' && /[+#]/.test(name)))
     throw new MqError('invalidParameter', 'the resource must be a single one, such as Topic:orders')
   const action = parseAction(request.text('action'))
   if (action === 'All')

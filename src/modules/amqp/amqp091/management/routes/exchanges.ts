@@ -26,7 +26,7 @@ export const exchangeRoutes: readonly Route[] = [
   }),
   route('DELETE exchanges/:vhost/:exchange', 'management', (call) => {
     const { name } = exchangeOf(call)
-    call.permit.require('configure', 'exchange', name)
+    call.permit.require('delete', 'exchange', name)
     call.host.exchanges.delete(name, { ifUnused: call.flag('if-unused') })
     return NO_CONTENT
   }),

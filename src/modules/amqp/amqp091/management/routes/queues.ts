@@ -44,7 +44,7 @@ export const queueRoutes: readonly Route[] = [
   }),
   route('DELETE queues/:vhost/:queue', 'management', (call) => {
     const { name } = queueOf(call)
-    call.permit.require('configure', 'queue', name)
+    call.permit.require('delete', 'queue', name)
     const actor = call.hasRole('administrator') ? OPERATOR : call
     call.details = `messages=${call.host.queues.delete(name, actor, { ifEmpty: call.flag('if-empty'), ifUnused: call.flag('if-unused') })}`
     return NO_CONTENT
