@@ -54,7 +54,7 @@ export class Segments {
   readonly #parts: Parts
   readonly #handles: HandlePool
   readonly #folder: SegmentFolder
-  readonly #manifestFile: ManifestFile
+  readonly #manifestTwins: ManifestFile
   readonly #table: RunTable
   readonly #pieces: SegmentPieces
   /** Segment files of failed commits. The manifest on disk may list them until another commit succeeds. */
@@ -73,7 +73,7 @@ export class Segments {
     this.#parts = parts
     this.#handles = parts.handles ?? new HandlePool(host.disk)
     this.#folder = new SegmentFolder(host, place, this.#handles)
-    this.#manifestFile = new ManifestFile(host.disk, place.rootDir)
+    this.#manifestTwins = new ManifestFile(host.disk, place.rootDir)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
     this.#pieces = new SegmentPieces(this.#folder, {
       clock: host.clock,
@@ -211,10 +211,10 @@ export class Segments {
     const { fileRepairs, log } = this.#parts.host
     try {
       this.#folder.makeDirs()
-      this.#manifestFile.syncFound()
-      const damaged = this.#manifestFile.findDamaged()
+      this.#manifestTwins.syncFound()
+      const damaged = this.#manifestTwins.findDamaged()
       // Rewrite both copies even if they look equal: after a failed sync, the device may have other content.
-      this.#manifestFile.writeSync(this.#manifest)
+      this.#manifestTwins.writeSync(this.#manifest)
       for (const path of damaged) fileRepairs?.add(path)
       this.#deleteUnlistedFiles()
       for (const segment of this.#lackingDirectoryCopy.splice(0)) yield this.repairDirectoryCopy(segment)
@@ -288,7 +288,7 @@ export class Segments {
       for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
       const { manifest, runs } = step.value
       this.#prepareFor(change)
-      await this.#manifestFile.write(manifest)
+      await this.#manifestTwins.write(manifest)
       this.#onCommitted(manifest, runs.apply())
     })
     if (change.add?.length) this.#parts.tier?.()?.hurry()
@@ -300,7 +300,7 @@ export class Segments {
     this.#throwIfCommitting()
     const { manifest, runs } = runToEnd(this.#planChange(change, this.#startsOf(change)))
     this.#prepareFor(change)
-    this.#manifestFile.writeSync(manifest)
+    this.#manifestTwins.writeSync(manifest)
     this.#onCommitted(manifest, runs.apply())
     this.#folder.sweepSync()
   }
@@ -309,10 +309,10 @@ export class Segments {
   async repairManifest(): Promise<void> {
     await this.#runCommitSerially(async () => {
       const manifest = this.#manifest
-      const damaged = manifest ? this.#manifestFile.findDamaged() : []
+      const damaged = manifest ? this.#manifestTwins.findDamaged() : []
       if (!manifest || damaged.length === 0) return
       this.#folder.makeDirs()
-      await this.#manifestFile.write(manifest)
+      await this.#manifestTwins.write(manifest)
       for (const path of damaged) this.#reportRepairedFile(path)
     })
   }
@@ -330,9 +330,9 @@ export class Segments {
   }
 
   *#loading(): Steps {
-    const manifest = this.#manifestFile.read()
+    const manifest = this.#manifestTwins.read()
     // The first manifest is durable before the first segment is created, so segments without one mean it is lost.
-    if (!manifest && this.#folder.list().size > 0) throw this.#manifestFile.lostError()
+    if (!manifest && this.#folder.list().size > 0) throw this.#manifestTwins.lostError()
     if (!manifest) return
     const segments: Segment[] = []
     this.#lackingDirectoryCopy = []
@@ -389,10 +389,10 @@ export class Segments {
     this.#folder.throwIfClosed()
     this.#parts.beforeUse?.()
     if (this.#manifest) return
-    if (this.#manifestFile.read()?.segments.length)
-      throw new MqError('internal', `${this.#manifestFile.dir} names segments that were not loaded`)
+    if (this.#manifestTwins.read()?.segments.length)
+      throw new MqError('internal', `${this.#manifestTwins.dir} names segments that were not loaded`)
     this.#folder.makeDirs()
-    this.#manifestFile.writeSync(EMPTY_MANIFEST)
+    this.#manifestTwins.writeSync(EMPTY_MANIFEST)
     this.#manifest = EMPTY_MANIFEST
   }
 

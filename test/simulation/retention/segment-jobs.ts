@@ -6,7 +6,7 @@ const FRAMES = {
   compaction: /\/compaction\//,
   copy: /\/replication\/segments\//,
   rewrite: /ReclaimStep\.rewrite/,
-  decision: /ReclaimStep\.decide/,
+  decision: /ReclaimStep\.resolveTransactions/,
   sort: /ReclaimStep\.sort/,
 } as const
 
