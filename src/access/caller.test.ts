@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { topicAccess } from '../auth/accesses.ts'
-import type { Principal } from '../auth/authority.ts'
+import type { Principal } from '../auth/principal.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { Quotas } from '../broker/tables/quotas/quotas.ts'
 import { AccessDenied, Caller, type QuotaWait } from './caller.ts'

@@ -1,9 +1,11 @@
 import { consumingAccess, groupAccess, topicAccess } from '../auth/accesses.ts'
-import type { Principal } from '../auth/authority.ts'
+import { currentUserOf } from '../auth/authority.ts'
 import type { Access } from '../auth/policy.ts'
+import type { Principal } from '../auth/principal.ts'
 import { READ_ACTIONS } from '../auth/requests/rights.ts'
 import { MqError } from '../base/errors.ts'
 import type { Timer } from '../base/host.ts'
+import { isLoopback } from '../base/written/address.ts'
 import type { QuotaDirection } from '../broker/tables/quotas/quota-rules.ts'
 import { type QuotaSubject, quotaExceeded } from '../broker/tables/quotas/quotas.ts'
 import type { CopyRights, ReadPermit, ReadUse } from '../broker/topics/view/read-permit.ts'
@@ -13,6 +15,8 @@ import type { Operation } from './operation.ts'
 
 const CONSUME_ACTIONS = ['Sub'] as const
 
+type KnownUser = Pick<Principal, 'name' | 'secret' | 'token'>
+
 /** Where the requests of a caller come from. */
 export interface CallerSource {
   /** `ip:port` of the connection. */
@@ -21,6 +25,8 @@ export interface CallerSource {
   readonly ip: string
   /** An origin IP address that the client has reported but not proved. ACL policies must allow it as well as `ip`. */
   readonly claimed?: string | undefined
+  /** Whether the client has connected with TLS, which a token needs. Default: false. */
+  readonly isTls?: boolean
   /** The client program, for the audit log. Default: the protocol name. */
   readonly via?: string
   /** The request code to log with a refusal. Set by protocols that sign each request. */
@@ -63,10 +69,10 @@ export class Caller implements ReadPermit {
   readonly #control: AccessControl
   readonly source: CallerSource
   /** The user's name and secret at login time. */
-  #principal: Pick<Principal, 'name' | 'secret'> | undefined
+  #principal: KnownUser | undefined
 
   /** @param principal a user whose credentials are checked elsewhere. Default: none until `logIn` */
-  constructor(control: AccessControl, source: CallerSource, principal?: Pick<Principal, 'name' | 'secret'>) {
+  constructor(control: AccessControl, source: CallerSource, principal?: KnownUser) {
     this.#control = control
     this.source = source
     this.#principal = principal
@@ -77,18 +83,31 @@ export class Caller implements ReadPermit {
     return this.#principal?.name
   }
 
+  /** The text from which `resumeLogin` finds the user again. Empty without a user. */
+  get loginKey(): string {
+    return this.#principal?.token?.key ?? this.user ?? ''
+  }
+
+  /** The user as it is now. Undefined unless the client has a valid login. */
+  get principal(): Principal | undefined {
+    const user = this.#currentUser()
+    return typeof user === 'string' ? undefined : user
+  }
+
   /** Whether the user's account has not been modified since the login. */
   get isUnchanged(): boolean {
     const { authority } = this.#control
     const known = this.#principal
-    return !authority || (known !== undefined && authority.principal(known.name) === known)
+    return !authority || (known !== undefined && currentUserOf(authority, known) === known)
   }
 
   /**
    * Called when the client has proved that it knows the secret of a user.
    * @throws AccessDenied if the user is disabled, or not allowed from this address
    */
-  logIn(principal: Principal): void {
+  logIn(principal: Principal, isTls = this.source.isTls): void {
+    if (principal.token?.needsTls && !isTls && !isLoopback(this.source.ip))
+      throw this.deny('a token from another machine needs TLS, unless its issuer has allowPlain')
     const refusal = this.#loginRefusalOf(principal)
     if (refusal !== undefined) throw this.deny(refusal)
     this.#principal = principal
@@ -285,7 +304,8 @@ export class Caller implements ReadPermit {
   #currentUser(): Principal | string {
     const known = this.#principal
     if (!known) return 'the client has not logged in. Give it a user and a password, for example for SASL'
-    const current = this.#control.authority?.principal(known.name)
+    const { authority } = this.#control
+    const current = authority && currentUserOf(authority, known)
     if (!current) return `User:${known.name} was deleted`
     if (current.secret !== known.secret) return `the password of User:${known.name} was changed`
     return this.#loginRefusalOf(current) ?? current

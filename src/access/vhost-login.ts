@@ -1,5 +1,8 @@
-import type { Principal } from '../auth/authority.ts'
+import { topicAccess } from '../auth/accesses.ts'
+import { currentUserOf } from '../auth/authority.ts'
 import { authenticate, type LoginProof, matchesWithoutScram, WRONG_CREDENTIALS } from '../auth/login.ts'
+import type { Principal } from '../auth/principal.ts'
+import { TokenRefused } from '../auth/tokens.ts'
 import { GUEST, type VhostAccounts } from '../auth/vhost-accounts.ts'
 import type { VhostOperation, VhostResource } from '../auth/vhost-policies.ts'
 import type { VhostRights } from '../auth/vhost-rights.ts'
@@ -17,7 +20,7 @@ export interface LoginParts {
 export const ANONYMOUS: LoginProof = { user: GUEST.name, password: GUEST.secret }
 
 interface Session {
-  readonly proof: LoginProof
+  readonly proof: LoginProof | undefined
   readonly ip: string
 }
 
@@ -33,24 +36,27 @@ export class VhostLogin {
   /** The user's virtual host permissions. Undefined once the login has ended. */
   #rights: VhostRights | undefined
 
-  /** Checks the credentials and logs the user in. @throws AccessDenied, which is logged */
+  /** Checks the credentials and logs the user in. @throws AccessDenied, which is logged; MqError busy */
   static async open(parts: LoginParts, source: CallerSource, proof: LoginProof): Promise<VhostLogin> {
     const { access, accounts, isWanted = () => true } = parts
     const caller = new Caller(access, source)
     const user = await authenticate(
       { authority: accounts, keys: accounts.keys, acceptsSaltedHash: true, isWanted },
       proof,
-    )
+    ).catch((error: unknown) => {
+      throw error instanceof TokenRefused ? caller.deny(error.message) : error
+    })
     if (!user) throw caller.deny(WRONG_CREDENTIALS)
     const refusal = accounts.refusalOf(user, source.ip)
     if (refusal !== undefined) throw caller.deny(refusal)
     caller.logIn(user)
-    return new VhostLogin(accounts, caller, user, { proof, ip: source.ip })
+    // A token is checked again without its text, which is large.
+    return new VhostLogin(accounts, caller, user, { proof: user.token ? undefined : proof, ip: source.ip })
   }
 
   /** Creates the login for one signed request. If authentication is off, the caller has all rights. */
   static of({ access, accounts }: LoginParts, caller: Caller): VhostLogin {
-    return new VhostLogin(accounts, caller, access.authority ? accounts.principal(caller.user ?? '') : GUEST)
+    return new VhostLogin(accounts, caller, access.authority ? caller.principal : GUEST)
   }
 
   private constructor(
@@ -70,6 +76,11 @@ export class VhostLogin {
   /** Becomes false permanently when the user is deleted or disabled, or its password changes. */
   get isValid(): boolean {
     return this.#currentRights() !== undefined
+  }
+
+  /** The user as it is now. Undefined once the login has ended. */
+  get user(): Principal | undefined {
+    return this.#currentRights() && this.#user
   }
 
   get tags(): readonly string[] {
@@ -101,21 +112,32 @@ export class VhostLogin {
     return isAllowedThere && isAllowed
   }
 
+  get topicUser(): string {
+    return this.name
+  }
+
+  /** Tells a missing permission for a RocketMQ or Kafka topic from a Deny. It logs nothing. */
+  topicAccess(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied' {
+    const access = topicAccess(topic, [action])
+    if (this.caller.mayDo(access, true)) return 'allowed'
+    return this.caller.isDenied(access) ? 'denied' : 'missing'
+  }
+
   /** Whether the user may publish (`write`) or bind (`read`) with this key at a topic exchange. */
   mayRoute(action: 'write' | 'read', vhost: string, exchange: string, key: string): boolean {
     return this.#currentRights()?.mayRoute(action, vhost, exchange, key) === true
   }
 
   #currentRights(): VhostRights | undefined {
-    if (!this.#session || !this.#rights) return this.#rights
-    const user = this.#accounts.principal(this.name)
+    if (!this.#session || !this.#rights || !this.#user) return this.#rights
+    const user = currentUserOf(this.#accounts, this.#user)
     if (user !== this.#user) this.#rights = user && this.#renewRights(user, this.#session)
     return this.#rights
   }
 
   /** Rechecks the login after the user has changed. A new salt for the same password must not end the login. */
   #renewRights(user: Principal, { ip, proof }: Session): VhostRights | undefined {
-    const isProven = user.secret === this.#user?.secret || matchesWithoutScram(user, proof, true)
+    const isProven = user.secret === this.#user?.secret || (proof && matchesWithoutScram(user, proof, true))
     if (!isProven || this.#accounts.refusalOf(user, ip) !== undefined) return undefined
     this.#user = user
     this.caller.logIn(user)

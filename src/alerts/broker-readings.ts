@@ -26,6 +26,7 @@ const LOCAL_ALERT_KINDS = [
   'tieredStorage',
   'damagedObjects',
   'certificates',
+  'identityProvider',
 ] as const
 const REPLICA_KINDS = ['brokerDown', 'replicaBehind'] as const
 

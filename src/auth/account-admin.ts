@@ -2,7 +2,8 @@ import { MqError } from '../base/errors.ts'
 import type { FormatFeature } from '../base/release.ts'
 import type { AclTable } from './acl-table.ts'
 import type { Authority } from './authority.ts'
-import type { UserChange } from './user.ts'
+import type { Principal } from './principal.ts'
+import { isSuperUser, type UserChange } from './user.ts'
 import type { UserDirectory } from './user-directory.ts'
 import type { UserReplication } from './user-replication.ts'
 import type { UserTable } from './user-table.ts'
@@ -19,17 +20,18 @@ export interface AccountAdmin {
   readonly authority: Authority
   /** Whether ACL policies are enforced. */
   readonly isAuthorizing: boolean
+  /** @throws MqError notSupported if a server that gets the users could not read `UNIFIED_RIGHTS` */
+  readonly useUnifiedRights: () => void
   /** Batches the replication of user changes. Set only if users are replicated, which requires `haSecret`. */
   readonly copies: Pick<UserReplication, 'hold' | 'release'> | undefined
 }
 
 /** @throws MqError noPermission if a normal user changes or creates a super user */
 export function checkMayChange(
-  { authority, users }: Pick<AccountAdmin, 'authority' | 'users'>,
-  { by, username }: { readonly by: string; readonly username: string },
+  by: Principal | undefined,
+  user: UserChange = {},
   change: UserChange = {},
 ): void {
-  const isAboutSuper = change.userType === 'Super' || users.get(username)?.userType === 'Super'
-  if (isAboutSuper && !authority.principal(by)?.isSuper)
+  if ((isSuperUser(change) || isSuperUser(user)) && !by?.isSuper)
     throw new MqError('noPermission', 'the super user can only be changed by a super user')
 }

@@ -14,6 +14,7 @@ import {
   withoutEntry,
 } from './policy.ts'
 import { type ResourcePattern, resourcePatternText } from './resource.ts'
+import { parseRoleName, ROLE_PREFIX, roleOfSubject } from './roles.ts'
 
 /** Maximum number of ACL entries that requests can give one user (guarantee R20). */
 const ENTRIES_MAX = 1000
@@ -34,8 +35,14 @@ export function usernameOf(subject: string): string {
   if (/^user:./i.test(subject)) return subject.slice(USER_PREFIX.length)
   throw new MqError(
     'invalidParameter',
-    `a subject must have the form User:name, got "${subject.slice(0, 100)}"`,
+    `a subject must have the form User:name or Role:name, got "${subject.slice(0, 100)}"`,
   )
+}
+
+/** Like `usernameOf`, but also accepts `Role:name`, which is the name under which that role is stored. */
+export function holderOf(subject: string): string {
+  const role = roleOfSubject(subject)
+  return role === undefined ? usernameOf(subject) : ROLE_PREFIX + parseRoleName(role)
 }
 
 /** @throws MqError busy if `count` exceeds the limit of ACL entries per user */
@@ -50,6 +57,8 @@ export class AclTable {
   readonly journalKind = 'a'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
+  /** Grows with each change. */
+  revision = 0
   readonly #acls = new SizeTrackingMap<string, Policies>(
     (policies) => ENTRY_BYTES * [...policies.values()].flat().length,
   )
@@ -113,10 +122,12 @@ export class AclTable {
 
   /** Deletes all policies of a user. */
   deleteUser(username: string): void {
+    this.revision++
     if (this.#acls.delete(username)) this.onChange(`-${username}`)
   }
 
   load(content: JsonBody): void {
+    this.revision++
     this.#acls.clear()
     for (const acl of JsonFields.ofBody(content, 'acls').list('acls', (item) => decodeAcl(item, ''))) {
       this.#acls.set(usernameOf(acl.subject), acl.policies)
@@ -124,6 +135,7 @@ export class AclTable {
   }
 
   replay(text: string): void {
+    this.revision++
     if (text.startsWith('-')) {
       this.#acls.delete(text.slice(1))
       return
@@ -137,6 +149,7 @@ export class AclTable {
   }
 
   #put(username: string, policies: Policies): void {
+    this.revision++
     this.#acls.set(username, policies)
     this.onChange(`+${writeFastJson(aclJson({ subject: subjectOf(username), policies }))}`)
   }

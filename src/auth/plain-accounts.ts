@@ -1,6 +1,7 @@
 import { MqError } from '../base/errors.ts'
-import type { Authority, Principal, Verdict } from './authority.ts'
+import type { Authority } from './authority.ts'
 import type { Access, Action } from './policy.ts'
+import type { Principal, Verdict } from './principal.ts'
 import { RemotePattern } from './remote-pattern.ts'
 import { canonicalNameOf } from './resource.ts'
 

@@ -5,6 +5,7 @@ import { isAddressRange, isInRange } from './address-range.ts'
 import { PatternIndex } from './pattern-index.ts'
 import {
   comparePrecedence,
+  isMessagingType,
   matchesResource,
   parseResourcePattern,
   type Resource,
@@ -62,11 +63,17 @@ export function isDenied(policies: Policies, { anyOf, resource }: Access, source
   return anyOf.some((action) => entryFor(policies, resource, action, sourceIp)?.entry.decision === 'Deny')
 }
 
-/** Whether there is a Deny of one of the actions for any topic. */
-export function hasTopicDeny(policies: Policies, anyOf: readonly Action[], sourceIp: string): boolean {
+/** Whether there is a Deny of one of the actions for any resource of a type. */
+export function hasDeny(
+  policies: Policies,
+  resourceType: Resource['type'],
+  anyOf: readonly Action[],
+  sourceIp: string,
+): boolean {
   const isSuch = (entry: PolicyEntry): boolean =>
     entry.decision === 'Deny' &&
-    (entry.resource.type === 'Topic' || entry.resource.type === 'Any') &&
+    (entry.resource.type === resourceType ||
+      (entry.resource.type === 'Any' && !isMessagingType(resourceType))) &&
     anyOf.some((action) => entryApplies(entry, action, sourceIp))
   return POLICY_TYPES.some((type) => policies.get(type)?.some(isSuch))
 }

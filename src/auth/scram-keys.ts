@@ -1,7 +1,7 @@
 import { createHash, createHmac, pbkdf2 } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { Random } from '../base/host.ts'
-import type { Principal } from './authority.ts'
+import type { Principal } from './principal.ts'
 import type { ScramCredential, ScramHash } from './scram-credentials.ts'
 
 /** The PBKDF2 iteration count for SCRAM: RFC 7677's minimum and Kafka's default. Kafka's clients refuse fewer. */

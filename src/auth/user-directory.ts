@@ -63,7 +63,7 @@ export class UserDirectory {
   constructor(parts: UserDirectoryParts) {
     this.tables = parts
     this.#parts = parts
-    const users = parts.users.list()
+    const users = parts.users.listWithRoles()
     this.wasInCatalogue = users.some(({ origin }) => origin !== undefined)
     for (const user of users) if (user.origin) this.seal.cacheDecrypted(user.origin, user)
   }

@@ -4,9 +4,8 @@ import { JsonFields } from '../protocol/json/json-fields.ts'
 import type { AclTable } from './acl-table.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import type { SharedSecretBox } from './shared-secret-box.ts'
-import { UNREADABLE, USER_STATUSES, USER_TYPES, type User } from './user.ts'
+import { readTraits, traitsOf, UNREADABLE } from './user.ts'
 import type { UserTable } from './user-table.ts'
-import { readGrants } from './vhost-grants.ts'
 
 export interface UserTables {
   readonly users: UserTable
@@ -28,7 +27,7 @@ export class UserEntries {
     if (!user) return undefined
     return {
       secret: this.#secretBox.seal(username, user),
-      ...nonSecretFieldsOf(user),
+      ...traitsOf(user),
       ...this.#policiesOf(username),
     }
   }
@@ -50,15 +49,10 @@ export class UserEntries {
 
   #putUser(username: string, entry: UserEntry, isShared: boolean): void {
     const { users } = this.#tables
-    const fields = new JsonFields(entry, `user ${username}`)
-    const traits = {
-      userType: fields.word('userType', USER_TYPES),
-      userStatus: fields.word('userStatus', USER_STATUSES),
-      ...readGrants(fields),
-    }
+    const traits = readTraits(new JsonFields(entry, `user ${username}`))
     const user = users.get(username)
     const secret = user && (isShared ? user.origin : this.#secretBox.seal(username, user))
-    if (user && secret === entry.secret && isSame(nonSecretFieldsOf(user), traits)) return
+    if (user && secret === entry.secret && isSame(traitsOf(user), traits)) return
     const secrets = this.#secretBox.open(entry.secret)
     const origin = secrets ? entry.secret : UNREADABLE
     users.replace({ username, ...traits, ...(isShared && { origin }) }, secrets ?? { hashes: {} })
@@ -73,10 +67,6 @@ export class UserEntries {
 export function deleteUser({ acls, users }: UserTables, username: string): void {
   users.delete(username)
   acls.deleteUser(username)
-}
-
-function nonSecretFieldsOf({ grants, userStatus, userType }: User): FastJsonObject {
-  return { userType, userStatus, ...(grants && { grants }) }
 }
 
 function isSame(one: unknown, other: unknown): boolean {

@@ -6,9 +6,8 @@ import { type AclTable, usernameOf } from './acl-table.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import { credentialsText, parseCredentials } from './scram-credentials.ts'
 import { SecretBox } from './secret-box.ts'
-import { isVhostUser, USER_STATUSES, USER_TYPES, type User } from './user.ts'
+import { isVhostUser, readTraits, traitsOf, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
-import { readGrants } from './vhost-grants.ts'
 
 /** Delay for batching user changes, such as those of a script, before they are replicated. */
 const BATCH_DELAY_MS = 100
@@ -107,7 +106,10 @@ export class UserReplication {
   /** Returns a keyed hash of all users and policies, for comparing brokers. It reveals nothing without the secret. */
   digest(): string {
     const { acls, secret, users } = this.#parts
-    const lines = [...users.list().map(copyText), ...acls.list().map((acl) => writeFastJson(aclJson(acl)))]
+    const lines = [
+      ...users.listWithRoles().map(copyText),
+      ...acls.list().map((acl) => writeFastJson(aclJson(acl))),
+    ]
     return createHmac('sha256', secret)
       .update('digest of users\n')
       .update(lines.sort().join('\n'))
@@ -117,8 +119,8 @@ export class UserReplication {
   encode(): Buffer {
     const { acls, isPartial, users } = this.#parts
     const content = isPartial
-      ? { users: users.list().filter(isVhostUser).map(copyJson) }
-      : { users: users.list().map(copyJson), acls: writeFastJson(acls.content()) }
+      ? { users: users.listWithRoles().filter(isVhostUser).map(copyJson) }
+      : { users: users.listWithRoles().map(copyJson), acls: writeFastJson(acls.content()) }
     return Buffer.from(this.#box.seal(JSON.stringify(content)))
   }
 
@@ -135,12 +137,12 @@ export class UserReplication {
     const fields = JsonFields.ofBody(Buffer.from(this.#box.open(content.toString())), 'users of the master')
     const users = fields.objects('users', readUser)
     if (this.#parts.isPartial || !fields.has('acls')) {
-      this.#applyUsers(users.filter(isVhostUser), this.#parts.users.list().filter(isVhostUser))
+      this.#applyUsers(users.filter(isVhostUser), this.#parts.users.listWithRoles().filter(isVhostUser))
       return
     }
     const acls = JsonFields.ofBody(Buffer.from(fields.text('acls')), 'acls of the master')
     this.isCopy = true
-    this.#applyUsers(users, this.#parts.users.list())
+    this.#applyUsers(users, this.#parts.users.listWithRoles())
     this.#applyAcls(acls.list('acls', (item) => decodeAcl(item, '')))
   }
 
@@ -177,15 +179,14 @@ function readUser(fields: JsonFields): CopiedUser {
   return {
     username: fields.text('username'),
     ...(hashes === undefined ? { password: fields.text('password') } : { hashes: parseCredentials(hashes) }),
-    ...readGrants(fields),
-    userType: fields.word('userType', USER_TYPES),
-    userStatus: fields.word('userStatus', USER_STATUSES),
+    ...readTraits(fields),
   }
 }
 
-function copyJson({ grants, hashes, password, username, userStatus, userType }: CopiedUser): object {
+function copyJson(user: CopiedUser): object {
+  const { hashes, password, username } = user
   const secrets = hashes ? { hashes: credentialsText(hashes) } : { password }
-  return { username, ...secrets, userType, userStatus, grants }
+  return { username, ...secrets, ...traitsOf(user) }
 }
 
 function copyText(user: CopiedUser): string {

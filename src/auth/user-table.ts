@@ -4,10 +4,10 @@ import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
 import { LazyList, mapLazily } from '../protocol/json/lazy-json.ts'
+import { isRole } from './roles.ts'
 import { credentialsText, type PasswordHashes, parseCredentials } from './scram-credentials.ts'
 import type { SecretBox } from './secret-box.ts'
-import { checkUsername, isVhostUser, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
-import { readGrants } from './vhost-grants.ts'
+import { checkUsername, isVhostUser, readTraits, traitsOf, type User, type UserChange } from './user.ts'
 
 /** The default of the setting `usersMax`. */
 export const USERS_MAX = 10_000
@@ -71,7 +71,11 @@ export class UserTable {
 
   /** Returns the users whose name contains `filter`. */
   list(filter = ''): User[] {
-    return [...this.#users.values()].filter(({ username }) => username.includes(filter))
+    return this.listWithRoles().filter((user) => !isRole(user) && user.username.includes(filter))
+  }
+
+  listWithRoles(): User[] {
+    return [...this.#users.values()]
   }
 
   /** @throws MqError noPermission if the user already exists, invalidParameter */
@@ -85,21 +89,28 @@ export class UserTable {
       )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
     this.checkUserLimit()
-    const { grants, userType = 'Normal', userStatus = 'enable' } = given
-    this.#put({ username, ...secrets, ...(grants && { grants }), userType, userStatus })
+    this.#put({ username, ...secrets, ...traitsOf(given) })
   }
 
   /** @throws MqError noPermission if the user does not exist */
   update(username: string, given: UserChange): void {
     const user = this.#users.get(username)
-    if (!user) throw new MqError('noPermission', 'the user is not exist')
-    const { grants = user.grants } = given
-    this.#put({
-      username,
-      ...(this.#secretsOf(given, user) ?? user),
-      ...(grants && { grants }),
+    if (!user || isRole(user)) throw new MqError('noPermission', 'the user is not exist')
+    const secrets = this.#secretsOf(given, user)
+    const { hashes, origin, password } = secrets ? { ...secrets, origin: undefined } : user
+    const traits = traitsOf({
+      grants: given.grants ?? user.grants,
+      roles: given.roles ?? user.roles,
+      isExternal: given.isExternal ?? (secrets ? false : user.isExternal),
       userType: given.userType ?? user.userType,
       userStatus: given.userStatus ?? user.userStatus,
+    })
+    this.#put({
+      username,
+      password,
+      ...(hashes && { hashes }),
+      ...(origin !== undefined && { origin }),
+      ...traits,
     })
   }
 
@@ -144,7 +155,10 @@ export class UserTable {
    * Returns a user's new password or hashes, or undefined if they are unchanged, so that the user's sessions stay
    * valid.
    */
-  #secretsOf({ hashes, password }: UserChange, before?: User): Secrets | undefined {
+  #secretsOf(
+    { isExternal, password, hashes = isExternal ? {} : undefined }: UserChange,
+    before?: User,
+  ): Secrets | undefined {
     if (!hashes) return password === undefined ? undefined : { password }
     const isSame = before?.hashes && credentialsText(before.hashes) === credentialsText(hashes)
     return isSame ? undefined : this.#secretsForHashes(hashes)
@@ -162,14 +176,9 @@ export class UserTable {
     this.onChange(line)
   }
 
-  #json({ grants, hashes, origin, username, password, userType, userStatus }: User): FastJson {
-    const shown = {
-      username,
-      userType,
-      userStatus,
-      ...(grants && { grants }),
-      ...(origin !== undefined && { origin }),
-    }
+  #json(user: User): FastJson {
+    const { hashes, origin, username, password } = user
+    const shown = { username, ...traitsOf(user), ...(origin !== undefined && { origin }) }
     if (hashes) return { ...shown, sealedHashes: this.#box.seal(credentialsText(hashes)) }
     return { ...shown, sealedPassword: this.#box.seal(password) }
   }
@@ -181,15 +190,16 @@ export class UserTable {
       ...(hashes === undefined
         ? { password: this.#box.open(fields.text('sealedPassword')) }
         : this.#secretsForHashes(parseCredentials(this.#box.open(hashes)))),
-      ...readGrants(fields),
       ...(fields.has('origin') && { origin: fields.text('origin') }),
-      userType: fields.word('userType', USER_TYPES),
-      userStatus: fields.word('userStatus', USER_STATUSES),
+      ...readTraits(fields),
     }
   }
 }
 
-function userBytesOf({ grants }: User): number {
+function userBytesOf({ grants, roles }: User): number {
   const permissions = grants ? [...grants.permissions, ...grants.topicPermissions] : []
-  return permissions.reduce((sum, each) => sum + permissionBytesOf(each), USER_BYTES)
+  return permissions.reduce(
+    (sum, each) => sum + permissionBytesOf(each),
+    USER_BYTES + (roles ? permissionBytesOf(roles) : 0),
+  )
 }

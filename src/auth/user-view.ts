@@ -54,7 +54,7 @@ export class UserView {
       copies.flatMap((copy) => [...changedUsers(copy, this.#appliedRevisions.get(copy) ?? 0)]),
     )
     if (!copies.every((copy) => this.#appliedRevisions.has(copy)))
-      for (const { username } of users.list()) names.add(username)
+      for (const { username } of users.listWithRoles()) names.add(username)
     // Reset the revisions first, so that the next call starts over after an error.
     this.#appliedRevisions = new Map(copies.map((copy) => [copy, 0]))
     for (const name of names) if (!this.#isDisputed(name)) this.#applyUser(name, copies)
@@ -71,7 +71,7 @@ export class UserView {
   leaveCatalogue(): void {
     const { users } = this.#directory.tables
     this.reset()
-    for (const { origin, ...user } of users.list()) if (origin) users.replace(user, user)
+    for (const { origin, ...user } of users.listWithRoles()) if (origin) users.replace(user, user)
   }
 
   #applyUser(username: string, copies: readonly EntryLog[]): void {

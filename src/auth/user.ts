@@ -1,8 +1,9 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields, REQUEST_BODY } from '../protocol/json/json-fields.ts'
+import { ADMIN_ROLE, parseRoleName, ROLES_PER_USER_MAX } from './roles.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
-import type { VhostGrants } from './vhost-grants.ts'
+import { readGrants, type VhostGrants } from './vhost-grants.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const
 export const USER_STATUSES = ['enable', 'disable'] as const
@@ -16,6 +17,10 @@ export interface User {
   readonly hashes?: PasswordHashes
   /** The user's permissions in virtual hosts. */
   readonly grants?: VhostGrants
+  /** The names of the roles whose policies join the user's own. Never empty. */
+  readonly roles?: readonly string[]
+  /** Set for a user without a password, who logs in with a token or a certificate. */
+  readonly isExternal?: boolean
   /** Super users may do everything. */
   readonly userType: (typeof USER_TYPES)[number]
   readonly userStatus: (typeof USER_STATUSES)[number]
@@ -34,6 +39,35 @@ export type UserChange = {
   readonly [Name in Exclude<keyof User, 'origin' | 'username'>]?: User[Name] | undefined
 }
 
+/** The fields of a user that are stored and replicated without encryption. */
+export type UserTraits = Pick<User, 'grants' | 'isExternal' | 'roles' | 'userStatus' | 'userType'>
+
+/** Leaves out what has its default, so that a user who needs no new feature is stored as in older releases. */
+export function traitsOf(given: UserChange): UserTraits & FastJsonObject {
+  const { grants, isExternal, roles = [], userStatus = 'enable', userType = 'Normal' } = given
+  return {
+    userType,
+    userStatus,
+    ...(grants && { grants }),
+    ...(roles.length > 0 && { roles }),
+    ...(isExternal && { isExternal }),
+  }
+}
+
+export function readTraits(fields: JsonFields): UserTraits {
+  return traitsOf({
+    userType: fields.word('userType', USER_TYPES),
+    userStatus: fields.word('userStatus', USER_STATUSES),
+    ...readGrants(fields),
+    roles: fields.texts('roles'),
+    isExternal: fields.flag('isExternal', false),
+  })
+}
+
+export function isSuperUser({ roles, userType }: UserChange): boolean {
+  return userType === 'Super' || roles?.includes(ADMIN_ROLE) === true
+}
+
 /** Whether a user came from RabbitMQ's definitions or API. Only such users exist without `authenticationEnabled`. */
 export function isVhostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hashes'>): boolean {
   return grants !== undefined && hashes !== undefined
@@ -42,12 +76,16 @@ export function isVhostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'has
 /** Valid usernames. They appear in JSON, logs and access keys, so they have no spaces or control characters. */
 const USERNAME_PATTERN = /^[^\p{Cc}\s]{1,128}$/u
 
+export function isUsername(text: string): boolean {
+  return USERNAME_PATTERN.test(text)
+}
+
 /**
  * @param hasGrants allows inner spaces, which the distinguished name of a certificate can have
  * @throws MqError invalidParameter
  */
 export function checkUsername(username: string, hasGrants = false): void {
-  if (USERNAME_PATTERN.test(hasGrants ? username.replace(/(?<=.) (?=.)/g, '_') : username)) return
+  if (isUsername(hasGrants ? username.replace(/(?<=.) (?=.)/g, '_') : username)) return
   throw new MqError('invalidParameter', 'a user name must have 1 to 128 characters without spaces')
 }
 
@@ -58,7 +96,17 @@ export function checkUsername(username: string, hasGrants = false): void {
 export function decodeUserChange(body: Buffer): UserChange {
   const fields = JsonFields.ofLimitedBody(body, 'user', REQUEST_BODY)
   const text = (name: string): string | undefined => fields.optionalText(name) || undefined
+  const roles = fields.has('roles')
+    ? [...new Set(fields.texts('roles').map(parseRoleName))].sort()
+    : undefined
+  const isExternal = fields.flag('isExternal', false) || undefined
+  if (roles && roles.length > ROLES_PER_USER_MAX)
+    throw new MqError('invalidParameter', `a user can have at most ${ROLES_PER_USER_MAX} roles`)
+  if (isExternal && text('password'))
+    throw new MqError('invalidParameter', 'an external user has no password')
   return {
+    roles,
+    isExternal,
     password: text('password'),
     userType: parseEnumValue(USER_TYPES, text('userType')),
     userStatus: parseEnumValue(USER_STATUSES, text('userStatus')),
@@ -66,8 +114,16 @@ export function decodeUserChange(body: Buffer): UserChange {
 }
 
 /** Returns a UserInfo body without the password (guarantee R25). */
-export function userInfoJson({ hashes, username, userType, userStatus }: User): FastJsonObject {
-  return { ...(hashes && { isHashed: true }), userStatus, userType, username }
+export function userInfoJson({
+  hashes,
+  isExternal,
+  roles,
+  username,
+  userType,
+  userStatus,
+}: User): FastJsonObject {
+  const kind = isExternal ? { isExternal } : hashes && { isHashed: true }
+  return { ...kind, ...(roles && { roles }), userStatus, userType, username }
 }
 
 function parseEnumValue<Word extends string>(

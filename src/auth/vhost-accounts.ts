@@ -2,7 +2,8 @@ import type { Random } from '../base/host.ts'
 import type { FormatFeature } from '../base/release.ts'
 import { isLoopback } from '../base/written/address.ts'
 import type { AccountAdmin } from './account-admin.ts'
-import { type Authority, type Principal, VhostUserAuthority } from './authority.ts'
+import { type Authority, VhostUserAuthority } from './authority.ts'
+import type { Principal } from './principal.ts'
 import { matchesHash } from './salted-hash.ts'
 import { ScramKeys } from './scram-keys.ts'
 import type { UserEdit } from './user-directory.ts'
@@ -57,6 +58,14 @@ export class VhostAccounts implements Authority {
 
   get isGuestLocal(): boolean {
     return !this.#parts.settings.amqpRemoteGuest
+  }
+
+  get tokens(): Authority['tokens'] {
+    return this.#authority.tokens
+  }
+
+  get certifiedPart(): Authority['certifiedPart'] {
+    return this.#authority.certifiedPart
   }
 
   get keys(): ScramKeys {

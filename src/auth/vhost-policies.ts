@@ -1,11 +1,7 @@
 // Policies for queues, exchanges and MQTT topics. They come before RabbitMQ's permissions and the rules of devices.
-import type { FormatFeature } from '../base/release.ts'
 import { subjectOfQueue } from '../protocol/body/alerts.ts'
 import { type Action, decidingEntry, type Policies, type TypedEntry } from './policy.ts'
 import { isInVhost, isMessagingType } from './resource.ts'
-
-/** The format feature for such policies, which older releases cannot read. */
-export const MESSAGING_POLICIES: FormatFeature = { name: 'messaging-policies', level: 12 }
 
 /** For each operation, the actions of which one must be allowed, and the permission that RabbitMQ requires. */
 export const VHOST_OPERATIONS = {

@@ -1,6 +1,7 @@
 import type { NamePattern } from '../base/name-pattern.ts'
 import { copiedString } from '../base/own-memory.ts'
-import type { Principal } from './authority.ts'
+import type { Principal } from './principal.ts'
+import { VIEWER_ROLE } from './roles.ts'
 import { NO_GRANTS, permissionPattern, type VhostAction, type VhostGrants } from './vhost-grants.ts'
 import {
   entryInVhost,
@@ -14,7 +15,10 @@ import {
 /** Maximum number of match results cached per pattern. The limit is needed because clients choose the names. */
 const CACHED_RESULTS_MAX = 1024
 
-type RightsOwner = Pick<Principal, 'grants' | 'isSuper' | 'isUnrestricted' | 'name' | 'policies'>
+type RightsOwner = Pick<
+  Principal,
+  'grants' | 'isSuper' | 'isUnrestricted' | 'name' | 'policies' | 'roles' | 'token'
+>
 
 type RouteRules = Readonly<Record<'write' | 'read', NameRule>>
 
@@ -35,14 +39,16 @@ export class VhostRights {
     this.#user = user
     this.#grants = user.grants ?? NO_GRANTS
     this.#hasFullAccess = user.isSuper || (user.isUnrestricted === true && !user.grants)
-    this.tags = this.#hasFullAccess
-      ? [...new Set(['administrator', ...this.#grants.tags])]
-      : this.#grants.tags
+    const ofRole = this.#hasFullAccess ? 'administrator' : user.roles?.includes(VIEWER_ROLE) && 'monitoring'
+    this.tags = [
+      ...new Set([...(ofRole ? [ofRole] : []), ...this.#grants.tags, ...(user.token?.scopes?.tags ?? [])]),
+    ]
   }
 
   mayEnter(vhost: string): boolean {
     if (this.#hasFullAccess || this.#rulesOf(vhost) !== undefined) return true
-    const { policies } = this.#user
+    const { policies, token } = this.#user
+    if (token?.scopes?.mayEnter(vhost)) return true
     return policies !== undefined && hasMessagingEntry(policies) && opensVhost(policies, vhost)
   }
 
@@ -60,17 +66,22 @@ export class VhostRights {
   }
 
   byPermission(operation: VhostOperation, { name, vhost }: VhostResource): boolean {
+    const { permission } = VHOST_OPERATIONS[operation]
     return (
       this.#hasFullAccess ||
-      this.#rulesOf(vhost)?.[VHOST_OPERATIONS[operation].permission].allows(name) === true
+      this.#rulesOf(vhost)?.[permission].allows(name) === true ||
+      this.#user.token?.scopes?.allows(permission, vhost, name) === true
     )
   }
 
   /** Whether a topic permission leaves a routing key to a user who may use the exchange. */
   mayRoute(action: 'write' | 'read', vhost: string, exchange: string, key: string): boolean {
-    return (
-      this.#hasFullAccess || this.#rulesOf(vhost)?.byExchange.get(exchange)?.[action].allows(key) !== false
-    )
+    const scopes = this.#user.token?.scopes
+    if (this.#hasFullAccess || scopes?.allows(action, vhost, exchange, key)) return true
+    const rules = this.#rulesOf(vhost)
+    // A scope with a pattern for keys limits the access that it gives.
+    if (scopes?.allows(action, vhost, exchange) && !rules?.[action].allows(exchange)) return false
+    return rules?.byExchange.get(exchange)?.[action].allows(key) !== false
   }
 
   #rulesOf(vhost: string): VhostRules | undefined {

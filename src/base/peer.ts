@@ -1,4 +1,4 @@
-import type { Connection, Endpoint } from './host.ts'
+import type { Connection, Endpoint, TlsFacts } from './host.ts'
 
 /** The client of a connection, as seen by request handlers. */
 export interface Peer {
@@ -12,6 +12,8 @@ export interface Peer {
   readonly isLocal?: boolean
   /** Whether another member of a Raft group passes the requests on. Default: false. */
   readonly isRelayed?: boolean
+  /** Set if the client has connected with TLS. */
+  readonly tls?: TlsFacts | undefined
   /** Set if the client is an admin tool that has sent its name and its user's address. */
   readonly origin?: StatedOrigin | undefined
   /** For a request that takes several turns: later requests of the client wait until the work has ended. */

@@ -29,6 +29,15 @@ export interface Monitors {
   readonly alerting?: Alerting | undefined
   readonly trends?: Trends | undefined
   readonly certificates?: Certificates
+  readonly identityProviders?: IdentityProviders | undefined
+}
+
+/** The state of a server's `identityFile`. */
+export interface IdentityProviders {
+  /** Names an invalid file and the providers that are down. Empty if all is well. */
+  readonly warning: string
+  /** The same on all servers that have the same issuers. */
+  readonly digest: string
 }
 
 /** The state of a server's TLS files. */

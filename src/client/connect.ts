@@ -1,6 +1,7 @@
 import { realHost } from '../base/host/real/real-host.ts'
 import type { ClientTls, Host, Logger } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
+import { credentialsOfToken } from '../protocol/frame/signature.ts'
 import { abortable } from './async/abortable.ts'
 import {
   abortSignal,
@@ -36,7 +37,7 @@ export interface ConnectOptions {
   readonly accessKey?: string
   /** Secret key of the account. Signs all requests. */
   readonly secretKey?: string
-  /** Session token of temporary credentials. */
+  /** The token of an identity provider, which needs no keys; or the session token of temporary credentials. */
   readonly securityToken?: string
   /** TLS for all connections: true, or its settings. Default: false. */
   readonly tls?: boolean | TlsOptions
@@ -191,7 +192,8 @@ export function clientTlsOf(tls: true | TlsOptions): ClientTls {
 }
 
 function credentialsOf({ accessKey, secretKey, securityToken }: ConnectOptions): Credentials | undefined {
-  if (accessKey === undefined && secretKey === undefined) return undefined
+  if (accessKey === undefined && secretKey === undefined)
+    return securityToken ? credentialsOfToken(securityToken) : undefined
   if (accessKey && secretKey) return { accessKey, secretKey, securityToken }
   throw new ClientError('invalidParameter', 'Set both accessKey and secretKey; only one is set.')
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { GUEST } from '../auth/vhost-accounts.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { localAuthenticator } from './access/accounts.ts'
@@ -8,7 +9,7 @@ import { type Headers, sendJson } from './exchange.ts'
 import { isDashboardRoute } from './routes.ts'
 import { TestExchange, type TestRequest } from './test-kit/test-exchange.ts'
 
-const NO_USERS = localAuthenticator(false, () => undefined)
+const NO_USERS = localAuthenticator(false, new SeededRandom(2), () => undefined)
 const MINUTE_MS = 60_000
 const BASIC = { authorization: `Basic ${Buffer.from('ann:s3cret').toString('base64')}` }
 
@@ -17,7 +18,8 @@ function served(parts: Partial<DashboardParts> = {}) {
   const clock = new VirtualClock(0)
   const user = { exists: true, secret: 's3cret', refusal: undefined as string | undefined }
   const users = {
-    principal: () => (user.exists ? { secret: user.secret, refusal: () => user.refusal } : undefined),
+    principal: () =>
+      user.exists ? { ...GUEST, secret: user.secret, refusal: () => user.refusal } : undefined,
   }
   const [logged, forgotten]: [string[], string[]] = [[], []]
   const write = (fields: object, text: string): void => void logged.push(`${text} ${JSON.stringify(fields)}`)
@@ -32,7 +34,7 @@ function served(parts: Partial<DashboardParts> = {}) {
       isTlsEnforced: false,
       settingNames: { hosts: '', proxies: '', certificate: '' },
     },
-    users: localAuthenticator(true, () => users),
+    users: localAuthenticator(true, new SeededRandom(2), () => users),
     namesrv: () => ['127.0.0.1:9876'],
     readFile: async (name) => (files[name] === undefined ? undefined : Buffer.from(files[name])),
     runner: {
@@ -152,7 +154,10 @@ describe('a call', () => {
   })
 
   it('is refused while the users are not read yet, and is not signed if there are none', async () => {
-    assert.equal(await served({ users: localAuthenticator(true, () => undefined) }).status(BASIC), 503)
+    assert.equal(
+      await served({ users: localAuthenticator(true, new SeededRandom(2), () => undefined) }).status(BASIC),
+      503,
+    )
     const { json } = await served({ users: NO_USERS }).ask('topic/list', {
       headers: BASIC,
       peer: '192.0.2.7',

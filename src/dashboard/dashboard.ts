@@ -1,11 +1,13 @@
+import type { SignOnSettings } from '../auth/identity.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Clock, Logger, Random } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
 import type { LoginAuthenticator } from './access/accounts.ts'
 import { type AccessRules, type HttpRequester, requesterOf } from './access/http-requester.ts'
-import { BASIC_CHALLENGE, basicCredentials, LoginChecker } from './access/login-checker.ts'
+import { BASIC_CHALLENGE, credentialsIn, LoginChecker } from './access/login-checker.ts'
 import { cookieHeader, sessionTokensOf } from './access/session-cookie.ts'
 import { type Session, Sessions } from './access/sessions.ts'
+import { SIGN_ON_ROUTE, SignOnRoute } from './access/sign-on-route.ts'
 import { type ApiRequest, type Caller, NDJSON_TYPE, OPENAPI_ROUTE } from './api/api-request.ts'
 import { type Exchange, type Reply, sendJson } from './exchange.ts'
 import { HttpError } from './http-error.ts'
@@ -47,6 +49,8 @@ export interface DashboardParts {
   readonly idleMinutes: number
   readonly version: string
   readonly users: LoginAuthenticator
+  /** Returns the identity provider at which people can log in, if there is one. */
+  readonly signOn?: (() => SignOnSettings | undefined) | undefined
   readonly namesrv: () => readonly string[]
   readonly readFile: ReadPageFile
   readonly runner: CallRunner
@@ -58,6 +62,7 @@ export class Dashboard {
   readonly #logins: LoginChecker
   readonly #sessions: Sessions
   readonly #calls: RunningCalls
+  readonly #signOn: SignOnRoute
 
   constructor(parts: DashboardParts) {
     const { clock, random, log, idleMinutes, runner, users } = parts
@@ -68,7 +73,7 @@ export class Dashboard {
       clock,
       random,
       log,
-      isRight: (credentials, address) => users.isRight(credentials, address),
+      logIn: (credentials, address) => users.logIn(credentials, address),
     })
     this.#calls = new RunningCalls(clock, isValid)
     this.#sessions = new Sessions({
@@ -79,6 +84,7 @@ export class Dashboard {
         runner.forget(id)
       },
     })
+    this.#signOn = new SignOnRoute(parts, this.#sessions)
   }
 
   /** Responds to a request for which `isDashboardRoute` is true. Never rejects. */
@@ -87,12 +93,14 @@ export class Dashboard {
     try {
       const { path, query } = targetOf(exchange.url)
       const file = pageFileOf(path)
-      const visitor = requesterOf(exchange, rules, file !== undefined)
       const route = path.slice(API_PREFIX.length)
+      const isCallback = route === SIGN_ON_ROUTE && exchange.method === 'GET'
+      const visitor = requesterOf(exchange, rules, file !== undefined || isCallback)
       // Start the call runner now, while the browser is still loading the page's scripts.
       if (path === '/' && exchange.header('sec-fetch-dest') === 'document') runner.prepare()
       if (file !== undefined) await sendPageFile(exchange, file, readFile)
       else if (route === 'session') await this.#sessionRoute(exchange, visitor)
+      else if (route === SIGN_ON_ROUTE) await this.#signOn.respond(exchange, visitor, query)
       else await this.#handleApiCall(exchange, visitor, { route, query })
     } catch (error) {
       if (error instanceof HttpError) return error.send(exchange)
@@ -137,6 +145,7 @@ export class Dashboard {
       needsLogin,
       isLoggedIn: credentials !== undefined,
       loginProblem: needsLogin ? loginProblem : undefined,
+      hasSignOn: this.#parts.signOn?.() && true,
       isReadOnly,
       version,
       namesrv: needsLogin && !credentials ? [] : namesrv(),
@@ -148,9 +157,7 @@ export class Dashboard {
     const { user, secret } = jsonObject(await jsonBytes(exchange, LOGIN_BYTES_MAX))
     if (typeof user !== 'string' || typeof secret !== 'string')
       throw new HttpError('invalidParameter', 'Give user and secret, both as strings.')
-    const credentials = { accessKey: user, secretKey: secret }
-    await this.#logins.check(credentials, visitor)
-    return credentials
+    return this.#logins.check({ accessKey: user, secretKey: secret }, visitor)
   }
 
   #sessionOf(exchange: Exchange, visitor: HttpRequester): Session | undefined {
@@ -164,29 +171,37 @@ export class Dashboard {
   }
 
   /**
-   * Authenticates a request by session cookie or HTTP Basic.
+   * Authenticates a request by session cookie, HTTP Basic or a bearer token.
    * @throws HttpError loginRequired, tlsRequired, tooManyLogins
    */
   async #callerOf(exchange: Exchange, visitor: HttpRequester): Promise<Caller> {
     const { address, loginProblem } = visitor
     const session = this.#sessionOf(exchange, visitor)
-    if (session) return { owner: session.id, credentials: session.credentials, address }
+    if (session)
+      return {
+        owner: session.id,
+        address,
+        // A long call must outlast the token with which it began.
+        get credentials() {
+          return session.credentials
+        },
+      }
     // Do not ask a browser for HTTP Basic: it would keep the secret after a logout.
     const isPage = exchange.header('x-ternmq-page') !== undefined
     const isBrowser = isPage || exchange.header('sec-fetch-site') !== undefined
     const challenge = isBrowser || loginProblem !== undefined ? {} : BASIC_CHALLENGE
-    const credentials = isPage ? undefined : basicCredentials(exchange)
+    const credentials = isPage ? undefined : credentialsIn(exchange)
     if (!credentials)
       throw new HttpError(
         'loginRequired',
         loginProblem ?? 'Log in, or send user and secret with HTTP Basic.',
         challenge,
       )
-    await this.#logins.check(credentials, visitor).catch((error: unknown) => {
+    const signing = await this.#logins.check(credentials, visitor).catch((error: unknown) => {
       const isWrong = error instanceof HttpError && error.kind === 'loginRequired'
       throw isWrong ? new HttpError(error.kind, error.message, challenge) : error
     })
-    return { owner: `${address} ${credentials.accessKey}`, credentials, address }
+    return { owner: `${address} ${signing.accessKey}`, credentials: signing, address }
   }
 
   async #handleApiCall(

@@ -4,7 +4,7 @@ import type { Client } from '../client/index.ts'
 import { ClusterLogins } from '../dashboard/access/cluster-logins.ts'
 import { ClusterUsers } from '../dashboard/access/cluster-users.ts'
 import { type AccessRules, type HttpRequester, requesterOf } from '../dashboard/access/http-requester.ts'
-import { BASIC_CHALLENGE, basicCredentials, LoginChecker } from '../dashboard/access/login-checker.ts'
+import { BASIC_CHALLENGE, credentialsIn, LoginChecker } from '../dashboard/access/login-checker.ts'
 import type { Caller } from '../dashboard/api/api-request.ts'
 import type { Exchange } from '../dashboard/exchange.ts'
 import { HttpError } from '../dashboard/http-error.ts'
@@ -53,7 +53,7 @@ export class HttpGate {
     this.#users = new ClusterUsers(host, { hasUsers: false, isInsecureOpen }, questions)
     this.#logins = new LoginChecker({
       ...host,
-      isRight: (credentials, address) => this.#users.isRight(credentials, address),
+      logIn: (credentials, address) => this.#users.logIn(credentials, address),
     })
     // Skip the periodic login check: if a user is disabled during a call, the brokers refuse its requests.
     this.#calls = new RunningCalls(host.clock, () => true)
@@ -91,10 +91,9 @@ export class HttpGate {
     await this.#cluster.needsLogin()
     if (!(await this.#users.needsLogin(visitor))) return undefined
     if (visitor.loginProblem !== undefined) throw new HttpError('tlsRequired', visitor.loginProblem)
-    const credentials = basicCredentials(exchange)
+    const credentials = credentialsIn(exchange)
     if (!credentials) throw new HttpError('loginRequired', 'Send your user and secret with HTTP Basic.')
-    await this.#logins.check(credentials, visitor)
-    return credentials
+    return this.#logins.check(credentials, visitor)
   }
 }
 

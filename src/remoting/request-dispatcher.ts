@@ -28,6 +28,9 @@ export type FastHandler = (
  */
 export type BodyCheck = (body: Buffer) => Steps
 
+/** Thrown by a guard that must load something first. Later requests wait, and this one is dispatched again. */
+export class CheckPending extends NotLoadedError {}
+
 /** Called before the handler of each request, to check permissions. */
 export interface Guard {
   /**
@@ -158,7 +161,8 @@ export class RequestDispatcher implements RequestSink {
     { error, watch }: { readonly error: unknown; readonly watch: OutcomeListener | undefined },
   ): void {
     if (error instanceof NotLoadedError && (this.#loadCounts.get(header) ?? 0) < LOADS_MAX) {
-      void this.#redispatchWhenLoaded(connection, header, bodyEnd, { loaded: error.loaded, watch })
+      const again = this.#redispatchWhenLoaded(connection, header, bodyEnd, { loaded: error.loaded, watch })
+      if (error instanceof CheckPending) void connection.exclusive(again)
       return
     }
     watch?.failed(error)

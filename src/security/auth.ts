@@ -1,19 +1,15 @@
 import type { AccountAdmin } from '../auth/account-admin.ts'
-import {
-  type Authority,
-  CombinedAuthority,
-  type Principal,
-  UserAuthority,
-  VhostUserAuthority,
-} from '../auth/authority.ts'
+import { type Authority, CombinedAuthority, UserAuthority, VhostUserAuthority } from '../auth/authority.ts'
+import type { Principal } from '../auth/principal.ts'
+import { UNIFIED_RIGHTS } from '../auth/roles.ts'
+import { Tokens } from '../auth/tokens.ts'
 import { UserDirectory } from '../auth/user-directory.ts'
 import type { UserReplication } from '../auth/user-replication.ts'
 import type { UserView } from '../auth/user-view.ts'
 import { VhostAccounts } from '../auth/vhost-accounts.ts'
-import { MESSAGING_POLICIES } from '../auth/vhost-policies.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Random } from '../base/host.ts'
-import type { FormatFeature } from '../base/release.ts'
+import type { HttpGet } from '../base/http-client.ts'
 import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import { passwordTablesOf } from '../broker/tables/lifecycle/password-feature.ts'
@@ -23,9 +19,11 @@ import type { HandlersByCode } from '../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { warnOfUnreadRocketmqAccounts } from './foreign-accounts.ts'
+import type { Issuers } from './identity/issuers.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 import { authAdminHandlers, withoutAuthHandlers } from './requests/auth-admin.ts'
 import { SecretReads } from './requests/secret-reads.ts'
+import { ISSUER_KEYS_FILE } from './security-files.ts'
 import type { SecuritySettings } from './security-settings.ts'
 import { UserSection } from './user-section.ts'
 import { UserStore, type UserStoreSettings } from './user-store.ts'
@@ -33,6 +31,8 @@ import { UserStore, type UserStoreSettings } from './user-store.ts'
 interface AuthSettings extends SecuritySettings, Omit<UserStoreSettings, 'usersMax'> {
   readonly storePathRootDir: string
 }
+
+const CERTIFIED_PARTS = { none: undefined, CN: 'commonName', DN: 'subject' } as const
 
 /** Authenticates the requests to this process, and signs the requests that it sends. */
 export class Auth {
@@ -50,6 +50,8 @@ export class Auth {
   readonly accounts: AccountAdmin | undefined
   /** ACL 1.0 accounts, if they are enabled. */
   readonly plainAcl: PlainAclFile | undefined
+  /** The identity providers, if there is an `identityFile`. */
+  readonly issuers: Issuers | undefined
   /** Replicates users and policies to slaves. Undefined if there are passwords, but no `haSecret` to encrypt them. */
   readonly copies: UserReplication | undefined
   readonly hostAccounts: VhostAccounts
@@ -62,15 +64,32 @@ export class Auth {
   /**
    * Opens the users, policies and ACL 1.0 accounts that are enabled.
    * @param dir folder of users and policies
+   * @param get fetches the keys of identity providers
    * @throws MqError badSetting, storeUnreadable, badBody
    */
-  static async open(host: Host, turn: Turn, config: AuthSettings, dir: string): Promise<Auth> {
+  static async open(host: Host, turn: Turn, config: AuthSettings, dir: string, get?: HttpGet): Promise<Auth> {
     if (config.authorizationEnabled && !config.authenticationEnabled) {
       throw new MqError('badSetting', 'authorizationEnabled requires authenticationEnabled: set both')
     }
+    if (config.identityFile !== '' && !config.authorizationEnabled)
+      throw new MqError(
+        'badSetting',
+        'identityFile requires authenticationEnabled and authorizationEnabled: set both',
+      )
+    if (
+      config.certificateUser !== 'none' &&
+      !(config.authenticationEnabled && config.tlsServerNeedClientAuth !== 'none')
+    )
+      throw new MqError(
+        'badSetting',
+        'certificateUser requires authenticationEnabled and tlsServerNeedClientAuth: set both',
+      )
+    const issuers = get && config.identityFile !== '' ? await openIssuers(host, config, get) : undefined
     const plainAcl = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
     await warnOfUnreadRocketmqAccounts(host, config, plainAcl)
-    return new Auth({ host, turn, config, dir, plainAcl })
+    const auth = new Auth({ host, turn, config, dir, plainAcl, issuers })
+    issuers?.start()
+    return auth
   }
 
   private constructor(parts: {
@@ -79,8 +98,10 @@ export class Auth {
     config: AuthSettings
     dir: string
     plainAcl: PlainAclFile | undefined
+    issuers: Issuers | undefined
   }) {
     const { host, turn, config, dir, plainAcl } = parts
+    this.issuers = parts.issuers
     this.plainAcl = plainAcl
     plainAcl?.watch()
     const given = innerCredentials(config)
@@ -98,8 +119,19 @@ export class Auth {
       const stored = config.authenticationEnabled
         ? new UserAuthority(users, acls, config.authorizationEnabled)
         : new VhostUserAuthority(users, acls)
-      this.users = new CombinedAuthority(plainAcl ? [plainAcl, stored] : [stored])
-      this.authority = new CombinedAuthority([new InnerAuthority(inner), this.users])
+      const known = plainAcl ? [plainAcl, stored] : [stored]
+      const all = [new InnerAuthority(inner), ...known]
+      const tokens = new Tokens({
+        users,
+        acls,
+        host,
+        stored: new CombinedAuthority(all),
+        innerSecret: inner.secretKey,
+        verifier: this.issuers,
+      })
+      const others = { tokens, certifiedPart: CERTIFIED_PARTS[config.certificateUser] }
+      this.users = new CombinedAuthority(known, others)
+      this.authority = new CombinedAuthority(all, others)
     }
     const { authority } = this
     const tables = { users, acls, copies, directory }
@@ -110,7 +142,7 @@ export class Auth {
       return
     }
     const initialUser = addSuperUser(directory, config)
-    if (users.list('').length === 0 && !plainAcl)
+    if (users.list('').length === 0 && !plainAcl && !this.issuers)
       host.log.warn(
         {},
         'authenticationEnabled is on, but there are no users, so all clients are refused: set initAuthenticationUser to create the first one',
@@ -118,13 +150,12 @@ export class Auth {
     if (config.superUsersReadSecrets)
       host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
     const isAuthorizing = config.authorizationEnabled
-    this.accounts = { ...tables, authority, isAuthorizing }
+    this.accounts = { ...tables, authority, isAuthorizing, useUnifiedRights: () => this.#useUnifiedRights() }
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ ...this.accounts, initialUser },
       isCopy: (username) => this.#isReplicatedUser(username),
       clusterIds: () => this.view?.clusterIds ?? [],
-      useMessagingPolicies: () => this.#useFeature(MESSAGING_POLICIES),
       features: () => this.#broker?.features ?? [],
       digest: () => copies?.digest(),
     })
@@ -147,12 +178,13 @@ export class Auth {
   }
 
   /** In a catalogue, all broker groups and NameServers get the users, so its level must allow the feature too. */
-  #useFeature(feature: FormatFeature): void {
+  #useUnifiedRights(): void {
+    const feature = UNIFIED_RIGHTS
     const level = this.#broker?.catalogue.get(CLUSTER, '')?.level ?? feature.level
     if (level < feature.level)
       throw new MqError(
         'notSupported',
-        `${feature.name} needs feature level ${feature.level} in the catalogue. Run: ternmq cluster upgrade`,
+        `roles, external users and policies for queues and MQTT need feature level ${feature.level} in the catalogue. Run: ternmq cluster upgrade`,
       )
     this.#broker?.store.features.use(feature)
   }
@@ -165,8 +197,19 @@ export class Auth {
   /** Closes the user tables after all changes are on disk. */
   async close(): Promise<void> {
     this.plainAcl?.stop()
+    this.issuers?.stop()
     await this.#store.close()
   }
+}
+
+/** Loads the code for tokens only now, because it would delay each start. */
+async function openIssuers(
+  host: Host,
+  { identityFile, storePathRootDir }: AuthSettings,
+  get: HttpGet,
+): Promise<Issuers> {
+  const { Issuers } = await import('./identity/issuers.ts')
+  return new Issuers({ host, get, identityFile, keysFile: ISSUER_KEYS_FILE.pathIn(storePathRootDir) })
 }
 
 /** Authenticates the internal credentials with which this process signs its own requests. */

@@ -1,5 +1,6 @@
-import type { Authority, Principal } from '../auth/authority.ts'
+import type { Authority } from '../auth/authority.ts'
 import type { PlainAccount } from '../auth/plain-accounts.ts'
+import type { Principal } from '../auth/principal.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Timer } from '../base/host.ts'

@@ -22,5 +22,17 @@ export const CERTIFICATE_FILE = new StoreFile('tls/self-signed.pem', {
   repairedFrom: 'scratch',
 })
 
+export const ISSUER_KEYS_FILE = new StoreFile('ternmq/issuer-keys.json', {
+  about:
+    'public keys of [identity providers](../operations/tokens.md), for a start while one is down. It may be deleted',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
+})
+
 /** The files that the security layer keeps in the store: users, keys and the self-signed certificate. */
-export const securityFiles: readonly StoreFile[] = [AUTH_FOLDER, NAMESRV_AUTH_FOLDER, CERTIFICATE_FILE]
+export const securityFiles: readonly StoreFile[] = [
+  AUTH_FOLDER,
+  NAMESRV_AUTH_FOLDER,
+  CERTIFICATE_FILE,
+  ISSUER_KEYS_FILE,
+]

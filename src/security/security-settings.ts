@@ -19,6 +19,12 @@ export const securitySettings = {
   authorizationEnabled: flag(false, 'apply the permissions of users. Off: each user may do everything'),
   aclEnable: flag(false, 'require signed requests, and accept the accounts of plainAclFile (ACL 1.0) too'),
   plainAclFile: path('conf/plain_acl.yml', 'YAML file with the ACL 1.0 accounts'),
+  identityFile: path('', 'YAML file with the identity providers whose tokens are accepted. Empty: none'),
+  certificateUser: word(
+    'none',
+    ['none', 'CN', 'DN'],
+    'the part of a client certificate that names the user of a client without other credentials, in all protocols',
+  ),
   initAuthenticationUser: secret(
     'super user to create if it does not exist, {"username":"…","password":"…"}',
   ),

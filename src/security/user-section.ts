@@ -39,7 +39,7 @@ export class UserSection implements CatalogueSection<UserEntry> {
   }
 
   keys(): string[] {
-    return this.#directory.tables.users.list().map(({ username }) => username)
+    return this.#directory.tables.users.listWithRoles().map(({ username }) => username)
   }
 
   isBlank(): boolean {

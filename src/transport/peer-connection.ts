@@ -1,7 +1,7 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
 import { messageOf } from '../base/errors.ts'
 import { ConnectionCharge, HeapBudget, type MemoryKind } from '../base/heap-budget.ts'
-import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
+import type { Connection, ConnectionEvents, Endpoint, TlsFacts } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
 import { DeferredResponses, type Responder } from './deferred-responses.ts'
@@ -53,6 +53,7 @@ export abstract class PeerConnection implements WaitingPeer {
   readonly #hooks: ConnectionEvents & AccountOwner & Responder
   /** The new owner's handlers, which get the socket's events after `handOver`. */
   #newOwnerEvents: ConnectionEvents | undefined
+  #tls: TlsFacts | undefined
   #inFlight = 0
   #inFlightBytes = 0
   #isFirstChunk = true
@@ -141,6 +142,12 @@ export abstract class PeerConnection implements WaitingPeer {
 
   get isClosed(): boolean {
     return this.#isClosed
+  }
+
+  /** Known from the first request on. It is cached, because reading a certificate is slow. */
+  get tls(): TlsFacts | undefined {
+    this.#tls ??= this.#connection.tls
+    return this.#tls
   }
 
   /** Whether the leader of another broker group has relayed this connection. */

@@ -22,7 +22,7 @@ import { PORTS } from './sites.ts'
 const PASSWORD = 'right-password'
 
 /**
- * The ports at which each user can send a message, or log in for the last three. All but the device and the account
+ * The ports at which each user can send a message, or log in for the last three. All but `bare`, the device and the account
  * have the policy `* All`.
  */
 const TABLE = {
@@ -30,8 +30,10 @@ const TABLE = {
   plain: 'rocketmq grpc kafka scram api',
   /** The same, with a permission for the virtual host. */
   hosted: 'rocketmq grpc kafka amqp amqp10 mqtt openwire stomp scram api management',
-  /** From RabbitMQ's API, which stores only a salted hash. */
-  rabbit: 'amqp amqp10 mqtt openwire stomp management',
+  /** From RabbitMQ's API, which stores only a salted hash. Its policy opens Kafka's PLAIN and the API. */
+  rabbit: 'kafka amqp amqp10 mqtt openwire stomp api management',
+  /** The same, without a policy. */
+  bare: 'amqp amqp10 mqtt openwire stomp management',
   /** From Kafka's API, which stores only the keys of SCRAM. It has a permission for the virtual host. */
   scram: 'kafka amqp amqp10 mqtt openwire stomp scram management',
   /** From `device set-password`. */
@@ -156,13 +158,15 @@ async function start(t: TestContext): Promise<Server> {
   await server.run('topic create orders --queues 1')
   for (const username of ['plain', 'hosted'])
     await server.run(`acl create-user ${username} --password ${PASSWORD}`)
-  await server.manage('PUT api/users/rabbit', { password: PASSWORD, tags: 'management' })
+  for (const name of ['rabbit', 'bare'])
+    await server.manage(`PUT api/users/${name}`, { password: PASSWORD, tags: 'management' })
   const kafka = await logIn(t, server.addressOf('kafka'), ROOT)
   await kafka.ask(AlterUserScramCredentials, { deletions: [], upsertions: [upsertionOf('scram', PASSWORD)] })
   await server.run(`device set-password device --password ${PASSWORD}`)
   for (const name of STORED) await server.run(`acl grant User:${name} * All`)
-  for (const name of ['hosted', 'rabbit', 'scram']) {
-    if (name !== 'rabbit') await server.manage(`PUT api/users/${name}`, { tags: 'management' })
+  for (const name of ['hosted', 'rabbit', 'bare', 'scram']) {
+    if (name === 'hosted' || name === 'scram')
+      await server.manage(`PUT api/users/${name}`, { tags: 'management' })
     await server.manage(`PUT api/permissions/%2F/${name}`, { configure: '.*', write: '.*', read: '.*' })
   }
   return server

@@ -32,7 +32,7 @@ async function start(t: TestContext, driver: Driver) {
       throw error
     }
   }
-  return { run, system, works }
+  return { cli, run, system, works }
 }
 
 for (const driver of drivers.filter(({ usesQueues }) => usesQueues)) {
@@ -117,4 +117,38 @@ it('a policy for a queue lets amqplib send to that queue alone, and not delete i
   await assert.rejects(send('other'))
   await assert.rejects((await channel()).deleteQueue('jobs'), /configure access to queue 'jobs'/)
   assert.equal((await (await channel()).checkQueue('other')).messageCount, 0)
+})
+
+it('roles add up, a Deny of any of them wins, and a cluster file keeps them', async (t) => {
+  const { cli, run, works } = await start(
+    t,
+    drivers.find(({ protocol }) => protocol === 'mqtt') ?? assert.fail(),
+  )
+  await run('acl grant Role:devices Mqtt:# Pub,Sub')
+  await run('acl grant Role:guests Mqtt:secret All --decision Deny')
+  await run('acl update-user app --roles devices,guests')
+  await run('acl create-user olga --external --roles admin')
+  assert.deepEqual([await works('jobs'), await works('secret')], [true, false])
+  assert.doesNotMatch(JSON.stringify(await run('acl users')), /Role:/)
+  cli.files.set('cluster.yaml', (await cli.run('export')).out)
+  for (const subject of ['User:app', 'Role:guests']) await run(`acl revoke ${subject} --yes`)
+  await run('acl delete-user olga --yes')
+  assert.equal(await works('jobs'), false)
+  await run('apply cluster.yaml')
+  assert.deepEqual([await works('jobs'), await works('secret')], [true, false])
+  assert.equal((await cli.run('export')).out, cli.files.get('cluster.yaml'))
+})
+
+it('only a super user gives the role admin, or changes its holder', async (t) => {
+  const { cli, run } = await start(t, drivers[0] ?? assert.fail())
+  await run('acl grant User:app * All')
+  await run('acl create-user olga --password secret --roles admin')
+  cli.credentials = APP
+  for (const line of [
+    'update-user app --roles admin',
+    'update-user olga --password mine',
+    'revoke User:olga --yes',
+    'grant Role:admin * All',
+  ])
+    assert.match((await cli.run('acl', ...line.split(' '))).error, /super user|built in/, line)
 })

@@ -44,7 +44,7 @@ export class TestCli {
   /** The machine of the command. Default: this one. */
   host: ConnectOptions['host']
   /** Credentials of the user. */
-  credentials: { accessKey: string; secretKey: string } | undefined
+  credentials: Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'securityToken'> | undefined
   /** Those for the source of an import. */
   sourceCredentials: TestCli['credentials']
   /** Interrupts the commands, like Ctrl+C. */

@@ -10,6 +10,7 @@ import { ConsumerGroupHeartbeat } from '#ternmq/modules/kafka/gateway/consumer-g
 import { OffsetCommit } from '#ternmq/modules/kafka/gateway/groups/offset-commit.ts'
 import { ShareGroupHeartbeat } from '#ternmq/modules/kafka/gateway/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { GUARDED, ROOT } from '../e2e/guarded.ts'
 import { dial } from '../gateways/drivers/driver.ts'
 import { stomp } from '../gateways/drivers/stomp.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
@@ -43,6 +44,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'topic-rules': 12,
   'local-topics': 12,
   'wide-offsets': 12,
+  'unified-rights': 12,
 }
 
 /** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
@@ -151,6 +153,12 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'ternmq.retention.by.record.time=true'),
   'local-topics': (broker) =>
     new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'remote.storage.enable=false'),
+  'unified-rights': async (broker) => {
+    await broker.restart({ settings: GUARDED })
+    const cli = new TestCli(broker)
+    cli.credentials = ROOT
+    await cli.json('acl', 'grant', 'Role:shop', 'Queue:jobs', 'Pub')
+  },
   'wide-offsets': async (broker) => {
     await produceSingly(broker, Date.now())
     const topics = [{ name: TOPIC, partitions: [{ partition: 0, offset: 2n ** 60n }] }]

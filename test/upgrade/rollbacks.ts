@@ -50,6 +50,12 @@ export const rollbackScenarios: readonly Scenario[] = [
     name: 'opens and backs up a store whose stop was interrupted on a full disk',
     run: afterInterruptedStop,
   },
+  ...(['single', 'raft'] as const).map((shape) => ({
+    release: V0_12,
+    name: `${shape}: gets roles with the upgrade, and keeps the names of its topics protected`,
+    isLong: shape === 'raft',
+    run: (t: TestContext) => protectNames(t, shape),
+  })),
   {
     release: V0_2,
     name: 'each feature of this build has a test of its refusal',
@@ -76,6 +82,20 @@ async function keepLevel(t: TestContext, shape: Shape): Promise<void> {
     await load.checkStored(await each.site())
   }
   await check(await group.site())
+}
+
+async function protectNames(t: TestContext, shape: Shape): Promise<void> {
+  const group = await Group.start(t, V0_12, { shape, hasUsers: true })
+  const run = (line: string) => group.cli.json(...line.split(' '))
+  await run('topic create before')
+  await group.restart(THIS_BUILD)
+  await assert.rejects(run('acl grant Role:shop Queue:jobs Pub'), /cluster upgrade/)
+  await run('cluster upgrade --yes')
+  await run('acl grant Role:shop Queue:jobs Pub')
+  await run('topic create after')
+  const isProtected = async (topic: string) =>
+    JSON.stringify(await run(`topic describe ${topic}`)).includes('ternmq.protected.name')
+  assert.deepEqual([await isProtected('before'), await isProtected('after')], [true, false])
 }
 
 /** Such a stop leaves a mark in `abort`, and a journal that ends in the zeros of its reserve. */

@@ -8,6 +8,8 @@ export interface Session {
   readonly isLoggedIn: boolean
   /** Why no login is possible at this address. */
   readonly loginProblem?: string
+  /** Whether people can log in at an identity provider. */
+  readonly hasSignOn?: boolean
   readonly isReadOnly: boolean
   readonly version: string
   readonly namesrv: readonly string[]
@@ -34,6 +36,15 @@ export async function logIn(credentials: { user: string; secret: string }): Prom
   // the previous user may have had more rights
   queries.removeQueries({ queryKey: ['verb'] })
   queries.setQueryData(SESSION_KEY, session)
+}
+
+export async function signOn(): Promise<void> {
+  const callback = new URL(urlOf('sign-on'), location.href).href
+  const { url } = await request<{ url: string }>(urlOf('sign-on'), {
+    method: 'POST',
+    body: JSON.stringify({ callback }),
+  })
+  location.assign(url)
 }
 
 export async function logOut(): Promise<void> {

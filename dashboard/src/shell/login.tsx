@@ -1,7 +1,7 @@
-import { Center, Group, Stack, Text, TextInput, Title } from '@mantine/core'
+import { Button, Center, Group, Stack, Text, TextInput, Title } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import type { ReactNode } from 'react'
-import { logIn, type Session } from '../api/session.ts'
+import { logIn, type Session, signOn } from '../api/session.ts'
 import { ActionButton } from '../parts/action-button.tsx'
 import { Form } from '../parts/form.tsx'
 import { ErrorNotice, Notice } from '../parts/notice.tsx'
@@ -19,6 +19,7 @@ export function Login({
   const { values, text } = useFields({ user: '', secret: '' })
   // the secret is not an argument, which the cache of mutations would keep
   const login = useMutation({ mutationFn: () => logIn(values), gcTime: 0 })
+  const provider = useMutation({ mutationFn: signOn })
   return (
     <Center component="main" mih="100dvh" p="md">
       <Form className="panel" onSubmit={() => login.mutate()}>
@@ -35,6 +36,12 @@ export function Login({
           </Group>
           {session.loginProblem === undefined ? (
             <>
+              {session.hasSignOn && (
+                <Button variant="default" loading={provider.isPending} onClick={() => provider.mutate()}>
+                  {t('Log in with single sign-on')}
+                </Button>
+              )}
+              <ErrorNotice error={provider.error} />
               <TextInput label={t('User')} autoComplete="username" required autoFocus {...text('user')} />
               <TextInput
                 label={t('Secret key')}

@@ -8,6 +8,18 @@ export const chinese = {
   'A replica of {broker} ({address}) has a problem with tiered storage.':
     '{broker} 的副本（{address}）的分层存储有问题。',
   'A replica of {broker} ({address}) has a slow disk.': '{broker} 的副本（{address}）磁盘过慢。',
+  '{broker} ({address}) has a problem with an identity provider.':
+    '{broker}（{address}）的身份提供方有问题。',
+  '{user} lacks a permission for the topic {topic}.': '{user} 缺少主题 {topic} 的权限。',
+  'Log in with single sign-on': '使用单点登录',
+  'MQTT topic': 'MQTT 主题',
+  Roles: '角色',
+  External: '外部用户',
+  'It logs in with a token or a certificate.': '该用户使用令牌或证书登录。',
+  'For a role, write Role:name.': '角色请写作 Role:名称。',
+  'Remove all': '全部移除',
+  'This removes all policies, roles, permissions for virtual hosts and MQTT rules of {user}.':
+    '这将移除 {user} 的所有策略、角色、虚拟主机权限和 MQTT 规则。',
   '{broker} ({address}) needs new files for TLS.': '{broker}（{address}）需要更换 TLS 文件。',
   'A replica of {broker} ({address}) has a wrong clock.': '{broker} 的副本（{address}）时钟不准。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',

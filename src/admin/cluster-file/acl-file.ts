@@ -1,7 +1,8 @@
-import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
+import { holderOf, subjectOf } from '../../auth/acl-table.ts'
 import { isAddressRange } from '../../auth/address-range.ts'
 import { ACTIONS, type PolicyType } from '../../auth/policy.ts'
 import { isSameResource, parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
+import { parseRoleName, roleOfSubject } from '../../auth/roles.ts'
 import { checkUsername } from '../../auth/user.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
@@ -15,6 +16,9 @@ import { type ByName, entryOf, sortedTable } from './file-entries.ts'
 export interface FileUser {
   readonly type: 'Normal' | 'Super'
   readonly status: 'enable' | 'disable'
+  /** Sorted. Missing for a user who has none, and had none. */
+  readonly roles?: readonly string[]
+  readonly external?: boolean
   /** Secret key of the user. Required for a new user, never exported. */
   readonly password?: string | undefined
 }
@@ -40,14 +44,35 @@ export interface FileAcl {
 /** Parses a user entry of a cluster file. Omitted fields keep the values of the existing user, `now`. */
 export function readUser(entry: YamlValue, now: FileUser | undefined, name: string): FileUser {
   if (!now) entry.check(() => checkUsername(name))
-  const { password, status, type } = entry.fields(['type', 'status', 'password'])
+  const { external, password, roles, status, type } = entry.fields([
+    'type',
+    'status',
+    'password',
+    'roles',
+    'external',
+  ])
+  const held = readRoles(roles, now?.roles)
+  const isExternal = external.given?.flag() ?? (now?.external && !password.given)
   const user = {
     type: type.given?.oneOf(['Normal', 'Super']) ?? now?.type ?? 'Normal',
     status: status.given?.oneOf(['enable', 'disable']) ?? now?.status ?? 'enable',
     password: password.given?.text(),
+    ...(held && { roles: held }),
+    ...(isExternal && { external: true }),
   }
-  if (!now && !user.password) throw entry.error('does not exist yet: add a password')
+  if (isExternal && user.password) throw entry.error('is external, so it cannot have a password')
+  const needsPassword = !isExternal && (!now || now.external)
+  if (needsPassword && !user.password)
+    throw entry.error(`${now ? 'is external so far' : 'does not exist yet'}: add a password`)
   return user
+}
+
+function readRoles(list: YamlValue, now: readonly string[] | undefined): readonly string[] | undefined {
+  const names = list.whole?.list().map((item) => {
+    const role = item.text()
+    return item.check(() => parseRoleName(role))
+  })
+  return names && (names.length > 0 || now) ? [...new Set(names)].sort() : now
 }
 
 /**
@@ -60,9 +85,10 @@ export function readRights(
   { users, isTernmq }: { readonly users: FileUsers; readonly isTernmq: boolean },
 ): FileRights {
   const subjects = [...value.table()].map(([written, resources]) => {
-    const username = resources.check(() => usernameOf(written))
-    if (!entryOf(users, username)) throw resources.error('is not a user. Add it to users')
-    const subject = subjectOf(username)
+    const holder = resources.check(() => holderOf(written))
+    const isRole = roleOfSubject(written) !== undefined
+    if (!isRole && !entryOf(users, holder)) throw resources.error('is not a user. Add it to users')
+    const subject = isRole ? holder : subjectOf(holder)
     return [subject, readRightsOfUser(resources, entryOf(now, subject), isTernmq)] as const
   })
   return Object.fromEntries(subjects)
@@ -141,14 +167,14 @@ export async function putUser(
   address: string,
   { username, user, isNew }: { username: string; user: FileUser; isNew: boolean },
 ): Promise<void> {
-  const { type: userType, status: userStatus, password } = user
+  const { type: userType, status: userStatus, external: isExternal, password, roles } = user
   const send = (code: number, body: FastJsonObject) =>
     cluster.broker(address, code, { username }, fastJsonBytes(body))
   if (isNew) {
-    await send(RequestCode.AUTH_CREATE_USER, { password, userType, username })
+    await send(RequestCode.AUTH_CREATE_USER, { isExternal, password, roles, userType, username })
     if (userStatus === 'enable') return
   }
-  await send(RequestCode.AUTH_UPDATE_USER, { password, userStatus, userType, username })
+  await send(RequestCode.AUTH_UPDATE_USER, { isExternal, password, roles, userStatus, userType, username })
 }
 
 /**
@@ -200,6 +226,8 @@ function usersOf(body: Buffer): FileUsers {
       {
         type: fields.text('userType', '') === 'Super' ? 'Super' : 'Normal',
         status: fields.text('userStatus', '') === 'disable' ? 'disable' : 'enable',
+        ...(fields.has('roles') && { roles: fields.texts('roles') }),
+        ...(fields.flag('isExternal', false) && { external: true }),
       },
     ]),
   )

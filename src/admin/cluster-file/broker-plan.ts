@@ -1,4 +1,4 @@
-import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
+import { holderOf, subjectOf } from '../../auth/acl-table.ts'
 import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { encodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
@@ -86,7 +86,7 @@ export class BrokerPlan {
       const { what, name } = change
       if (what === 'topic' || what === 'group') return !this.isUsersOnly
       if (parts.isRepresented) return false
-      const username = what === 'user' ? name : usernameOf(splitRightKey(name)[0])
+      const username = what === 'user' ? name : holderOf(splitRightKey(name)[0])
       return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)
     }
     this.#desired = wanted
@@ -313,7 +313,10 @@ export class BrokerPlan {
     )) {
       const entry = entryOf(this.#desired.users, username)
       if (!entry) continue
-      const user = isNew || rules.setPasswords ? entry : { ...entry, password: undefined }
+      const user =
+        isNew || rules.setPasswords || entryOf(this.#acl?.users, username)?.external
+          ? entry
+          : { ...entry, password: undefined }
       await file.change('users', username, () =>
         putUser(cluster, this.broker.address, { username, user, isNew }),
       )

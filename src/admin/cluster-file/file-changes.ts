@@ -40,9 +40,8 @@ export function changesOf(
     prunable = now,
   ): Change[] =>
     file ? [...createsAndUpdates(what, now, file), ...(prune ? deletions(what, prunable, file) : [])] : []
-  const shownUser = ({ type, status, password }: FileUser): object => ({
-    type,
-    status,
+  const shownUser = ({ password, ...shown }: FileUser): object => ({
+    ...shown,
     ...(setPasswords && password && { password: PASSWORD_PLACEHOLDER }),
   })
   const users =

@@ -68,6 +68,13 @@ export function checkBroker(
     )
   const tlsWarning = info.get('tlsWarning')
   if (tlsWarning) report(`TLS of ${brokerName}`, tlsWarning, 'replace the file. That needs no restart')
+  const identityWarning = info.get('identityWarning')
+  if (identityWarning)
+    report(
+      `tokens at ${brokerName}`,
+      `the broker ${identityWarning}`,
+      'check the provider and identityFile. That needs no restart',
+    )
   checkStore(brokerName, state, report)
   checkDamage(brokerName, state, report)
   if (info.has('untraceableRetries'))

@@ -1,5 +1,6 @@
 import { clockOffsetText } from '../../base/group-clock.ts'
 import { PERMISSION_INFO } from '../../protocol/body/cluster-info.ts'
+import { MISSING_GRANTS_INFO, type MissingGrant } from '../../protocol/body/crossings.ts'
 import { hasSlowDisk } from '../../protocol/body/replication-status.ts'
 import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -38,6 +39,7 @@ export async function brokerProblems(
     ...brokers.flatMap((broker) => tierProblems(broker)),
     ...brokers.flatMap(machineProblems),
     ...brokers.flatMap(permissionProblems),
+    ...brokers.flatMap(missingGrantProblems),
   ]
 }
 
@@ -193,6 +195,12 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
     const finding = `${nameOf(summary)} needs new files for TLS: ${info.get('tlsWarning')}.`
     problems.push({ ...about, kind: 'certificates', finding })
   }
+  if (info?.has('identityWarning'))
+    problems.push({
+      ...about,
+      kind: 'identityProvider',
+      finding: `${nameOf(summary)} ${info.get('identityWarning')}.`,
+    })
   return problems
 }
 
@@ -274,4 +282,28 @@ function nameOf({ address, group, id, isMaster, member, role }: BrokerSummary): 
 
 export function replicationOf(broker: string): string {
   return ternmqCommand('broker', 'replication', '--broker', broker)
+}
+
+function missingGrantProblems({ group, info }: BrokerSummary): Problem[] {
+  const grants: readonly MissingGrant[] = JSON.parse(info?.get(MISSING_GRANTS_INFO) ?? '[]')
+  return grants.map(({ action, count, topic, user }) => {
+    const who = user === '' ? 'devices' : user
+    const effect =
+      action === 'Pub'
+        ? `Topic ${topic} has not stored ${countText(count, 'message')} of ${who}`
+        : `Topic ${topic} does not deliver to ${countText(count, 'subscription')} of ${who}`
+    const cause = user === '' ? 'the setting mqttTopicUser names no user' : `the user lacks ${action} for it`
+    const then =
+      action === 'Sub' ? ' After the grant, AMQP and JMS clients must bind or subscribe again.' : ''
+    return {
+      severity: 'warning',
+      kind: 'missingGrant',
+      broker: group.brokerName,
+      topic,
+      user: who,
+      count,
+      finding: `${effect}, because ${cause}. MQTT, AMQP and JMS still exchange their own messages.${then}`,
+      command: ternmqCommand('acl', 'grant', `User:${user || 'NAME'}`, `Topic:${topic}`, action),
+    }
+  })
 }

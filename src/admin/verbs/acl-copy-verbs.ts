@@ -144,7 +144,7 @@ async function copyTo(
     const name = listed.text(key, '')
     const isThere = (await cluster.broker(target, get, { [key]: name })).body.length > 0
     const { fields, lacksSecret } = await complete(cluster, source, listed)
-    if (lacksSecret && !isThere)
+    if (lacksSecret && !isThere && !listed.flag('isExternal', false))
       throw new ClientError(
         'notFound',
         `${from} does not return the secret of ${name}. Start it with superUsersReadSecrets=true and sign as a super user, or create the user on ${to} with ternmq acl create-user`,

@@ -17,7 +17,7 @@ import { brokerFlags, serverOptions } from './acl-common.ts'
 import { type AclGrantInput, keptDefaultWarnings, replacementWarnings } from './replaced-policies.ts'
 import { brokerOptions } from './selection.ts'
 
-const subjectOption = required('subject', 'user, as User:name')
+const subjectOption = required('subject', 'user or role, as User:name or Role:name')
 
 const rightsOptions = {
   subject: subjectOption,
@@ -77,6 +77,7 @@ async function putRights(context: VerbContext, given: AclGrantInput, code: numbe
     await cluster.broker(server.address, code, { subject }, fastJsonBytes(aclOf(input)))
     if (!isMaster) return true
     before.push(former)
+    for (const text of deviceDenials(former ?? [], resources)) weak.add(text)
     for (const { finding, resources: involved, todo } of await weakDenials(cluster, server.address, subject))
       if (involved.some((one) => resources.some((other) => isSameResource(one, other))))
         weak.add(`${finding}. If that is not intended, ${todo}`)
@@ -96,6 +97,17 @@ async function putRights(context: VerbContext, given: AclGrantInput, code: numbe
   })
   const added = resources.filter((each) => isChange && held()?.every((right) => !isForResource(right, each)))
   return done(`${changeText(input, added)} on ${names}.`, { brokers })
+}
+
+/** Returns a warning for each deny rule for devices that wins over these grants. `acl revoke` can have added it. */
+function deviceDenials(held: readonly Row[], resources: readonly string[]): string[] {
+  if (!resources.some((each) => /^(mqtt|exchange):/i.test(each))) return []
+  return held
+    .filter(({ decision, policy }) => policy === 'Device' && decision === 'Deny')
+    .map(
+      ({ resource, subject }) =>
+        `a rule for devices still denies ${resource} to ${subject}, also in amq.topic. ternmq device delete-rule removes it`,
+    )
 }
 
 function changeText({ resources, subject }: AclGrantInput, added: readonly string[]): string {
@@ -200,7 +212,7 @@ const list = verb('acl', 'list', {
   about: 'list the permissions on each broker',
   empty: 'No permissions match.',
   options: {
-    subject: text('subject', 'only this user, as User:name'),
+    subject: text('subject', 'only this user or role, as User:name or Role:name'),
     subjectFilter: text('text', 'only users whose name contains this'),
     resourceFilter: text('text', 'only resources whose name contains this'),
     ...brokerOptions,

@@ -1,12 +1,14 @@
+import { isBuiltInRole, parseRoleName, ROLE_PREFIX } from '../../auth/roles.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { HAS_ROLES, RequestCode } from '../../protocol/frame/request-code.ts'
+import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
-import { oneOf, optionalOneOf, required, text } from '../option.ts'
+import { flag, listOption, oneOf, optionalOneOf, required, splitCommaList, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
 import { changeUsers } from '../users/change-users.ts'
@@ -22,6 +24,13 @@ const userStatuses = ['enable', 'disable'] as const
 const usernameOption = required('name', 'name of the user, which is its access key')
 const passwordFileOption = text('file', 'read the secret key from this file, or with - from standard input')
 
+const rolesOption = listOption(
+  ',',
+  'roles',
+  'all roles of the user, such as admin, viewer or your own, joined by commas',
+)
+const externalOption = flag('the user has no password, and logs in with a token or a certificate')
+
 const createUser = verb('acl', 'create-user', {
   about: 'create a user (ACL 2.0)',
   options: {
@@ -29,6 +38,8 @@ const createUser = verb('acl', 'create-user', {
     password: text('password', 'secret key of the user. Without it, a terminal asks for it'),
     passwordFile: passwordFileOption,
     type: oneOf('Normal', userTypes, 'a Super user may do everything'),
+    roles: rolesOption,
+    external: externalOption,
     ...serverOptions,
   },
   positional: ['username'],
@@ -40,15 +51,20 @@ const createUser = verb('acl', 'create-user', {
     changes: true,
     record: 'ChangedUser',
     without: ['passwordFile'],
-    required: { password: 'secret key of the user' },
     present: { words: 'acl users' },
   },
   mcp: { about: 'Creates a user. Its password stays in this conversation.' },
   async run(context, input) {
-    const password = (await givenPassword(context, input)) ?? (await typedPassword(context))
-    if (password === undefined)
+    const given = await givenPassword(context, input)
+    const password = given ?? (input.external ? undefined : await typedPassword(context))
+    if (password === undefined && !input.external)
       throw new ClientError('invalidParameter', 'Missing password: give --password-file or --password.')
-    const user = { password, userType: input.type, username: input.username }
+    const user = {
+      password,
+      userType: input.type,
+      username: input.username,
+      ...(await identityOf(context, input)),
+    }
     return putUserOnAllServers(context, input, RequestCode.AUTH_CREATE_USER, fastJsonBytes(user))
   },
 })
@@ -61,6 +77,9 @@ const updateUser = verb('acl', 'update-user', {
     passwordFile: passwordFileOption,
     type: optionalOneOf(userTypes, 'a Super user may do everything'),
     status: optionalOneOf(userStatuses, 'requests of a disabled user are refused'),
+    roles: rolesOption,
+    clearRoles: flag('remove all roles of the user'),
+    external: externalOption,
     ...serverOptions,
   },
   positional: ['username'],
@@ -84,10 +103,15 @@ const updateUser = verb('acl', 'update-user', {
   mcp: { about: 'Enables or disables a user, or changes its type or password.' },
   async run(context, input) {
     const password = await givenPassword(context, input)
-    if ((password ?? input.type ?? input.status) === undefined)
-      throw new ClientError('invalidParameter', 'Nothing to change: give a new password, type or status.')
+    const identity = await identityOf(context, input)
+    if ((password ?? input.type ?? input.status) === undefined && Object.keys(identity).length === 0)
+      throw new ClientError(
+        'invalidParameter',
+        'Nothing to change: give a new password, type, status or roles.',
+      )
     const user = {
       username: input.username,
+      ...identity,
       ...(password !== undefined && { password }),
       ...(input.type !== undefined && { userType: input.type }),
       ...(input.status !== undefined && { userStatus: input.status }),
@@ -169,6 +193,8 @@ const users = verb('acl', 'users', {
             user: name,
             type,
             status,
+            ...(fields.has('roles') && { roles: fields.texts('roles').join() }),
+            ...(fields.flag('isExternal', false) && { isExternal: true }),
             ...(fields.flag('isHashed', false) && { isHashed: true }),
           }
         })
@@ -178,11 +204,38 @@ const users = verb('acl', 'users', {
       ', ',
     )
     const note = hashed
-      ? `These users have only password hashes, so only Kafka clients can use them: ${hashed}.`
+      ? `These users have only password hashes, so RocketMQ clients cannot use them: ${hashed}.`
       : undefined
-    return { ...table(items, ['broker', 'user', 'type', 'status'], note), failure }
+    const optional = ['roles', 'isExternal'].filter((column) => items.some((item) => column in item))
+    return { ...table(items, ['broker', 'user', 'type', 'status', ...optional], note), failure }
   },
 })
+
+/** Returns the fields for roles and external users, and warns of roles that give nothing. */
+async function identityOf(
+  { cluster, warn }: VerbContext,
+  input: { readonly roles: string | undefined; readonly external: boolean; readonly clearRoles?: boolean },
+): Promise<FastJsonObject> {
+  if (input.clearRoles && input.roles)
+    throw new ClientError('invalidParameter', 'Give only one of --roles and --clear-roles.')
+  const roles = input.clearRoles ? [] : input.roles && splitCommaList(input.roles).map(parseRoleName)
+  if (!roles && !input.external) return {}
+  const { address } = await cluster.firstMaster({})
+  const { body, extFields } = await cluster.broker(address, RequestCode.AUTH_LIST_ACL, {
+    subjectFilter: ROLE_PREFIX,
+  })
+  // Older servers would confirm the request, and ignore these fields.
+  if (extFields[HAS_ROLES] === undefined)
+    throw new ClientError(
+      'notSupported',
+      'Roles and external users need TernMQ 0.13.0 or newer on all servers.',
+    )
+  const known = objectsOf(body, 'rights').map((acl) => acl.text('subject', ''))
+  for (const role of roles || [])
+    if (!isBuiltInRole(role) && !known.includes(ROLE_PREFIX + role))
+      warn(`the role ${role} has no policies yet. Add them with ternmq acl grant ${ROLE_PREFIX}${role}`)
+  return { ...(roles && { roles }), ...(input.external && { isExternal: true }) }
+}
 
 async function putUserOnAllServers(
   context: VerbContext,

@@ -14,6 +14,7 @@ import {
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkCatalogue } from '../doctor/catalogue-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
+import { checkIdentity } from '../doctor/identity-checks.ts'
 import {
   checkMasters,
   checkNameConflicts,
@@ -117,6 +118,7 @@ async function checkCluster(
     if ((await checkRegisteredBroker(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkPortCoverage(context, informed, report)
+  checkIdentity(informed, report)
   await checkTiers(cluster, { informed, isReadOnly }, report)
   try {
     await checkReplication(cluster, { all, clock }, report)

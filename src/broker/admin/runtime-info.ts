@@ -37,7 +37,7 @@ export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, s
     ...threadPoolInfo(),
     ...broker.features.flatMap((feature) => feature.runtimeInfo?.() ?? []),
     ...timerInfo(broker),
-    ...certificateInfo(broker.monitors.certificates?.warning),
+    ...securityInfo(broker),
     ...tierInfo(broker),
   ])
 }
@@ -52,7 +52,7 @@ export function storeInfo(broker: Broker): Map<string, string> {
     ...repairInfo(broker.store, broker.host),
     ...tierInfo(broker),
     ...clockErrorInfo(broker.store.groupClock.aheadMs),
-    ...certificateInfo(broker.monitors.certificates?.warning),
+    ...securityInfo(broker),
   ])
 }
 
@@ -146,8 +146,12 @@ function commitLogInfo({ host, retryOwners, store }: Broker): InfoPairs {
   ]
 }
 
-function certificateInfo(warning = ''): InfoPairs {
-  return warning === '' ? [] : [['tlsWarning', warning]]
+function securityInfo({ monitors: { certificates, identityProviders } }: Broker): InfoPairs {
+  return Object.entries({
+    tlsWarning: certificates?.warning ?? '',
+    identityWarning: identityProviders?.warning ?? '',
+    identityDigest: identityProviders?.digest ?? '',
+  }).filter(([, value]) => value !== '')
 }
 
 /** Reports why messages are rejected, if they are. Not in RocketMQ. */

@@ -8,6 +8,8 @@ export interface UpgradeFeature extends BrokerFeature {
    * @returns header fields for the response to a dry run
    */
   upgradeEffects?(upgrade: UpgradeRequest): Promise<Record<string, string>>
+  /** Called right before the level is raised. It is called again if the upgrade fails and is repeated. */
+  beforeUpgrade?(upgrade: UpgradeRequest): Promise<void>
 }
 
 export async function upgradeEffectsOf(
@@ -17,4 +19,11 @@ export async function upgradeEffectsOf(
   const effects: Record<string, string> = {}
   for (const feature of features) Object.assign(effects, await feature.upgradeEffects?.(upgrade))
   return effects
+}
+
+export async function prepareUpgrade(
+  features: readonly UpgradeFeature[],
+  upgrade: UpgradeRequest,
+): Promise<void> {
+  for (const feature of features) await feature.beforeUpgrade?.(upgrade)
 }

@@ -11,7 +11,7 @@ import {
   type UndecidedKey,
 } from '../../protocol/catalogue/adoption.ts'
 import { handlerOf } from '../../protocol/catalogue/calls.ts'
-import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
+import { CLUSTER, SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import type { HandlersByCode } from '../../protocol/frame/request.ts'
 import { GroupCalls } from '../catalogue/group-calls.ts'
@@ -52,7 +52,12 @@ export function adoptionHandlers(own: CatalogueParticipant): HandlersByCode {
       await catalogue.change(
         (draft) => {
           const cluster = draft.get(CLUSTER, '')
-          if (cluster && cluster.level < level) draft.set(CLUSTER, '', { ...cluster, first, level })
+          if (cluster && cluster.level < level)
+            draft.set(CLUSTER, '', {
+              ...cluster,
+              first: cluster.level < SPANNING_LEVEL ? first : cluster.first,
+              level,
+            })
         },
         { reach: 'live' },
       )

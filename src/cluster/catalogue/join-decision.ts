@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
+import { catalogueLevelFor } from '../../protocol/catalogue/cluster.ts'
 import { CATALOGUE_NAMESPACE, type CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { CatalogueParticipant } from './participant.ts'
 import { type StatusResponse, type Survey, scaledWaitMs, statusesIn, survey } from './survey.ts'
@@ -121,9 +121,8 @@ export class CatalogueJoinDecision {
       )
         throw mustWaitError(`${rival} may found it`)
     }
-    // Cap the feature level: later levels do not change the catalogue, so they must not exclude older versions.
     const { level, tableLevel = level } = broker.store.features.state
-    await this.#participant.found(Math.min(tableLevel, SPANNING_LEVEL))
+    await this.#participant.found(catalogueLevelFor(tableLevel))
     return undefined
   }
 }

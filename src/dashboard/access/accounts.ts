@@ -1,5 +1,10 @@
-import type { Principal } from '../../auth/authority.ts'
-import { matchesWithoutScram } from '../../auth/login.ts'
+import { type Authority, currentUserOf } from '../../auth/authority.ts'
+import { authenticate } from '../../auth/login.ts'
+import type { Principal } from '../../auth/principal.ts'
+import { ScramKeys } from '../../auth/scram-keys.ts'
+import { TokenRefused } from '../../auth/tokens.ts'
+import { MqError } from '../../base/errors.ts'
+import type { Random } from '../../base/host.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
 import { HttpError } from '../http-error.ts'
 import type { HttpRequester } from './http-requester.ts'
@@ -12,17 +17,13 @@ export interface LoginAuthenticator {
    */
   needsLogin(visitor: HttpRequester): boolean | Promise<boolean>
   /**
-   * Whether the user exists, has this secret, and may connect from the address.
-   * @throws HttpError if that cannot be determined now
+   * Checks a password or a token, and whether its user may connect from the address.
+   * @returns the credentials that sign for the user. Undefined if the given ones are wrong
+   * @throws HttpError if that cannot be determined now; loginRequired with the cause for a bad token
    */
-  isRight(credentials: Credentials, address: string): boolean | Promise<boolean>
-  /** Whether credentials that were accepted at login are still valid. It does not wait for a server. */
+  logIn(credentials: Credentials, address: string): Promise<Credentials | undefined>
+  /** Whether the credentials that `logIn` has returned are still valid. It does not wait for a server. */
   isStillRight(credentials: Credentials, address: string): boolean
-}
-
-/** Looks up the user accounts of a server. */
-export interface Accounts {
-  principal(accessKey: string): Pick<Principal, 'secret' | 'refusal'> | undefined
 }
 
 /**
@@ -31,19 +32,63 @@ export interface Accounts {
  */
 export function localAuthenticator(
   needsLogin: boolean,
-  accounts: () => Accounts | undefined,
+  random: Random,
+  accounts: () => Authority | undefined,
 ): LoginAuthenticator {
-  const isRight = (credentials: Credentials, address: string): boolean => {
-    const users = accounts()
-    if (!users) throw new HttpError('busy', 'The server is starting. Try again.', { 'retry-after': '1' })
-    return matchesAccount(users, credentials, address)
+  const keys = new ScramKeys(random)
+  const logins = new WeakMap<Credentials, Principal>()
+  const loaded = (): Authority => {
+    const authority = accounts()
+    if (authority) return authority
+    throw new HttpError('busy', 'The server is starting. Try again.', { 'retry-after': '1' })
   }
-  return { needsLogin: () => needsLogin, isRight, isStillRight: isRight }
+  return {
+    needsLogin: () => needsLogin,
+    async logIn(given, address) {
+      const authority = loaded()
+      const user = await userOf(authority, keys, given)
+      const refusal = user?.refusal(address)
+      if (user?.token && refusal !== undefined) throw refusedToken(new TokenRefused(refusal))
+      if (!user || refusal !== undefined || !mayUseTools(user)) return undefined
+      const signing = user.token || user.hashes ? authority.tokens?.ticketFor(user) : given
+      if (signing) logins.set(signing, user)
+      return signing
+    },
+    isStillRight(credentials, address) {
+      const known = logins.get(credentials)
+      const user = known && currentUserOf(loaded(), known)
+      return (
+        user !== undefined &&
+        user.secret === known?.secret &&
+        user.refusal(address) === undefined &&
+        mayUseTools(user)
+      )
+    },
+  }
 }
 
-function matchesAccount(users: Accounts, { accessKey, secretKey }: Credentials, address: string): boolean {
-  const principal = users.principal(accessKey)
-  // Hashes do not count, because the dashboard signs its requests with the secret.
-  const isRight = matchesWithoutScram(principal, { user: accessKey, password: secretKey }, false)
-  return isRight && principal?.refusal(address) === undefined
+async function userOf(
+  authority: Authority,
+  keys: ScramKeys,
+  { accessKey: user, secretKey: password, securityToken }: Credentials,
+): Promise<Principal | undefined> {
+  try {
+    if (securityToken !== undefined) return await authority.tokens?.verify(securityToken)
+    return await authenticate(
+      { authority, keys, acceptsSaltedHash: false, isWanted: () => true },
+      { user, password },
+    )
+  } catch (error) {
+    if (error instanceof TokenRefused) throw refusedToken(error)
+    throw error instanceof MqError && error.kind === 'busy' ? new HttpError('busy', error.message) : error
+  }
+}
+
+/** A user that Kafka's or RabbitMQ's API has created needs a role, or with RabbitMQ's hash a policy. */
+function mayUseTools({ hashes, policies, roles, token }: Principal): boolean {
+  return token !== undefined || !hashes || (roles ?? (hashes.salted && policies)) !== undefined
+}
+
+function refusedToken({ message }: TokenRefused): HttpError {
+  return new HttpError('loginRequired', `${message.replace(/^t/, 'T')}.`)
 }

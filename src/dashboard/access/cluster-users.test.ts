@@ -49,12 +49,12 @@ describe('the users of a remote cluster', () => {
       cluster.hasUsers = hasUsers
       assert.equal(await users.needsLogin(LOCAL), true)
     }
-    await assert.rejects(users.isRight(ANN, LOCAL.address), { kind: 'busy' })
+    await assert.rejects(users.logIn(ANN, LOCAL.address), { kind: 'busy' })
   })
 
   it('keep their login while the cluster is down, and lose it with their secret', async () => {
     const { cluster, isRightAfter, users } = started(true)
-    assert.equal(await users.isRight(ANN, LOCAL.address), true)
+    assert.equal(await users.logIn(ANN, LOCAL.address), ANN)
     assert.deepEqual([await isRightAfter(14_000), cluster.checkCount], [true, 1])
     cluster.isDown = true
     assert.equal(await isRightAfter(15_000), true)

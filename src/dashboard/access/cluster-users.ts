@@ -51,7 +51,7 @@ export class ClusterUsers implements LoginAuthenticator {
     )
   }
 
-  async isRight(credentials: Credentials, address: string): Promise<boolean> {
+  async logIn(credentials: Credentials, address: string): Promise<Credentials | undefined> {
     const isRight = await this.#verifyAtCluster(credentials, address).catch((error: unknown) => {
       throw new HttpError('busy', `The login could not be checked. ${callErrorOf(error).message}`)
     })
@@ -61,7 +61,7 @@ export class ClusterUsers implements LoginAuthenticator {
         'No broker that has users responds. If the cluster no longer has users, restart this server.',
       )
     this.#checks.set(credentials, { isRight, nextMs: this.#host.clock.monoMs() + RECHECK_MS })
-    return isRight
+    return isRight ? credentials : undefined
   }
 
   /**
@@ -73,7 +73,7 @@ export class ClusterUsers implements LoginAuthenticator {
     const nowMs = this.#host.clock.monoMs()
     if (isRight && nowMs >= nextMs) {
       this.#checks.set(credentials, { isRight, nextMs: nowMs + RECHECK_MS })
-      this.isRight(credentials, address).catch((error) => this.#logQueryError(error))
+      this.logIn(credentials, address).catch((error) => this.#logQueryError(error))
     }
     return isRight
   }

@@ -5,7 +5,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { HttpError } from '../http-error.ts'
 import { TestExchange } from '../test-kit/test-exchange.ts'
-import { basicCredentials, LoginChecker } from './login-checker.ts'
+import { credentialsIn, LoginChecker } from './login-checker.ts'
 
 function started() {
   const clock = new VirtualClock(0)
@@ -14,10 +14,11 @@ function started() {
     clock,
     random: new SeededRandom(1),
     log: SILENT_LOG,
-    isRight: async ({ secretKey }) => {
+    logIn: async (credentials) => {
+      const { secretKey } = credentials
       checked.push(secretKey)
       if (secretKey === 'down') throw new HttpError('busy', 'no broker responds')
-      return secretKey === 'right'
+      return secretKey === 'right' ? credentials : undefined
     },
   })
   const attempt = (accessKey: string, secretKey: string, address = '192.0.2.1'): Promise<string> =>
@@ -96,8 +97,8 @@ describe('Logins', () => {
   })
 })
 
-it('basicCredentials keeps colons and other scripts in a secret', () => {
+it('credentialsIn keeps colons and other scripts in a secret', () => {
   const authorization = `basic ${Buffer.from('root:a:密').toString('base64')}`
-  const credentials = basicCredentials(new TestExchange('/', { headers: { authorization } }))
+  const credentials = credentialsIn(new TestExchange('/', { headers: { authorization } }))
   assert.deepEqual(credentials, { accessKey: 'root', secretKey: 'a:密' })
 })

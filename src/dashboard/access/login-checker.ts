@@ -1,8 +1,10 @@
+import { bearerTokenOf } from '../../auth/login.ts'
 import type { Clock, Logger, Random } from '../../base/host.ts'
 import { RateLimitedLog } from '../../base/rate-limited-log.ts'
-import type { Credentials } from '../../protocol/frame/signature.ts'
+import { type Credentials, credentialsOfToken } from '../../protocol/frame/signature.ts'
 import type { WebRequest } from '../exchange.ts'
 import { HttpError } from '../http-error.ts'
+import type { LoginAuthenticator } from './accounts.ts'
 import type { HttpRequester } from './http-requester.ts'
 import { LoginThrottle } from './login-throttle.ts'
 
@@ -14,43 +16,44 @@ interface LoginParts {
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger
-  /** Whether the user exists, has this secret, and may connect from the address. Errors reach the caller. */
-  readonly isRight: (credentials: Credentials, address: string) => boolean | Promise<boolean>
+  /** Its errors reach the caller. */
+  readonly logIn: LoginAuthenticator['logIn']
 }
 
 /** Checks the credentials of HTTP requests, and throttles failed logins. */
 export class LoginChecker {
-  readonly #isRight: LoginParts['isRight']
+  readonly #logIn: LoginParts['logIn']
   readonly #throttle: LoginThrottle
   readonly #log: Logger
   /**
    * The running checks. Identical concurrent logins count as one, so that a script's parallel requests are not
    * throttled.
    */
-  readonly #running = new Map<string, Promise<void>>()
+  readonly #running = new Map<string, Promise<Credentials>>()
 
-  constructor({ clock, random, log, isRight }: LoginParts) {
-    this.#isRight = isRight
+  constructor({ clock, random, log, logIn }: LoginParts) {
+    this.#logIn = logIn
     this.#throttle = new LoginThrottle(clock, random)
     this.#log = new RateLimitedLog(log, clock)
   }
 
   /**
-   * Resolves if the credentials are valid.
+   * Resolves with the credentials that sign for the user, if the given ones are valid.
    * @throws HttpError tlsRequired, tooManyLogins, loginRequired
    */
-  async check(credentials: Credentials, { address, loginProblem }: HttpRequester): Promise<void> {
+  async check(credentials: Credentials, { address, loginProblem }: HttpRequester): Promise<Credentials> {
     if (loginProblem !== undefined) throw new HttpError('tlsRequired', loginProblem)
-    const key = JSON.stringify([address, credentials.accessKey, credentials.secretKey])
+    const key = JSON.stringify([address, credentials])
     const checking =
       this.#running.get(key) ?? this.#attempt(credentials, address).finally(() => this.#running.delete(key))
     this.#running.set(key, checking)
-    await checking
+    return checking
   }
 
-  async #attempt(credentials: Credentials, address: string): Promise<void> {
+  async #attempt(credentials: Credentials, address: string): Promise<Credentials> {
     const user = credentials.accessKey.slice(0, USER_LENGTH_MAX)
-    const attempt = await this.#throttle.begin(user, address)
+    // A token has no name yet, and strangers must not slow down all who have one.
+    const attempt = await this.#throttle.begin(credentials.securityToken ? address : user, address)
     if (typeof attempt === 'number') {
       const seconds = String(Math.ceil(attempt / 1000))
       this.#log.warn({ user, address }, 'login refused: too many have failed')
@@ -58,22 +61,28 @@ export class LoginChecker {
         'retry-after': seconds,
       })
     }
-    let isRight: boolean
+    let signing: Credentials | undefined
     try {
-      isRight = user !== '' && credentials.secretKey !== '' && (await this.#isRight(credentials, address))
+      if (user !== '' && credentials.secretKey !== '') signing = await this.#logIn(credentials, address)
     } catch (error) {
-      attempt.end('unchecked')
+      const isWrong = error instanceof HttpError && error.kind === 'loginRequired'
+      attempt.end(isWrong ? 'wrong' : 'unchecked')
+      if (isWrong) this.#log.warn({ address, reason: error.message }, 'login failed')
       throw error
     }
-    attempt.end(isRight ? 'right' : 'wrong')
-    if (isRight) return
+    attempt.end(signing ? 'right' : 'wrong')
+    if (signing) return signing
     this.#log.warn({ user, address }, 'login failed')
+    if (credentials.securityToken)
+      throw new HttpError('loginRequired', 'The token is refused. The log of the brokers has the cause.')
     throw new HttpError('loginRequired', 'The user or the secret is wrong, or the user is disabled.')
   }
 }
 
-/** Returns the credentials of an HTTP Basic header. Undefined if the request has none. */
-export function basicCredentials(request: WebRequest): Credentials | undefined {
+/** Returns the credentials of an HTTP Basic or Bearer header. Undefined if the request has none. */
+export function credentialsIn(request: WebRequest): Credentials | undefined {
+  const token = bearerTokenOf(request.header('authorization'))
+  if (token !== undefined) return credentialsOfToken(token)
   const [, encoded] = /^Basic +([\w+/=-]+)$/i.exec(request.header('authorization') ?? '') ?? []
   if (encoded === undefined) return undefined
   const [accessKey = '', ...secret] = Buffer.from(encoded, 'base64').toString().split(':')

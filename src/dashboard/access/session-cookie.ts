@@ -8,7 +8,22 @@ function cookieNameOf({ port, isHttps }: HttpRequester): string {
 
 /** Returns the session tokens in a request's cookies. Behind a proxy with several paths, there can be more than one. */
 export function sessionTokensOf(request: WebRequest, visitor: HttpRequester): string[] {
-  const start = `${cookieNameOf(visitor)}=`
+  return valuesOf(request, cookieNameOf(visitor))
+}
+
+/** Returns what the browser has kept of a login that it began at an identity provider. */
+export function pendingSignOnOf(request: WebRequest, visitor: HttpRequester): string | undefined {
+  return valuesOf(request, `${cookieNameOf(visitor)}-sign-on`)[0]
+}
+
+/** This cookie is `Lax`, because the browser must send it when it returns from the provider's site. */
+export function pendingSignOnHeader(pending: string, visitor: HttpRequester): Headers {
+  const marks = `HttpOnly; SameSite=Lax; Max-Age=600${visitor.isHttps ? '; Secure' : ''}`
+  return { 'set-cookie': `${cookieNameOf(visitor)}-sign-on=${pending}; ${marks}` }
+}
+
+function valuesOf(request: WebRequest, name: string): string[] {
+  const start = `${name}=`
   return (request.header('cookie') ?? '')
     .split(/; */)
     .filter((cookie) => cookie.startsWith(start))

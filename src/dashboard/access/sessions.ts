@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
 import { HttpError } from '../http-error.ts'
@@ -15,11 +16,20 @@ export const CHECK_MS = 5000
 export interface Session {
   /** The hash of the session token. */
   readonly id: string
-  readonly credentials: Credentials
+  /** Replaced when the session's token is renewed. */
+  credentials: Credentials
+  renewal: Renewal | undefined
   /** The IP address from which the session was last used. */
   address: string
   /** Monotonic time of the last activity. */
   activeMs: number
+}
+
+/** How a session gets its next token. */
+export interface Renewal {
+  /** The time of the wall clock at which to renew. */
+  readonly dueMs: number
+  run(address: string): Promise<{ readonly credentials: Credentials; readonly renewal: Renewal | undefined }>
 }
 
 interface SessionParts {
@@ -50,7 +60,7 @@ export class Sessions {
    * @returns the token for the cookie
    * @throws HttpError busy
    */
-  open(credentials: Credentials, address: string): string {
+  open(credentials: Credentials, address: string, renewal?: Renewal): string {
     const user = credentials.accessKey
     const own = [...this.#byId.values()].filter((each) => each.credentials.accessKey === user)
     const isFull = this.#byId.size >= SESSIONS_MAX
@@ -58,7 +68,7 @@ export class Sessions {
     else if (isFull) throw new HttpError('busy', 'Too many users are logged in. Try again later.')
     const token = this.#parts.random.bytes(32).toString('base64url')
     const id = idOf(token)
-    this.#byId.set(id, { id, credentials, address, activeMs: this.#nowMs() })
+    this.#byId.set(id, { id, credentials, renewal, address, activeMs: this.#nowMs() })
     this.#parts.log.info({ user, address }, 'logged in')
     this.#scheduleCheck()
     return token
@@ -101,7 +111,21 @@ export class Sessions {
     if (isWorking(session)) session.activeMs = this.#nowMs()
     if (this.#nowMs() - session.activeMs >= idleMs) this.end(session, 'idle')
     else if (!isValid(session.credentials, session.address)) this.end(session, 'the user has changed')
+    else if (session.renewal && this.#parts.clock.nowMs() >= session.renewal.dueMs)
+      void this.#renew(session, session.renewal)
     return this.#byId.has(session.id)
+  }
+
+  async #renew(session: Session, renewal: Renewal): Promise<void> {
+    session.renewal = undefined
+    try {
+      const next = await renewal.run(session.address)
+      if (next.credentials.accessKey !== session.credentials.accessKey)
+        throw new Error('it names another user')
+      Object.assign(session, next)
+    } catch (error) {
+      this.end(session, `its token could not be renewed: ${messageOf(error)}`)
+    }
   }
 
   /** Monotonic time that includes system sleep, so that a session also expires while a laptop sleeps. */

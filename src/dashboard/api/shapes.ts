@@ -494,7 +494,9 @@ const userShapes = {
   User: objectOf({
     ...undescribedFields(text, 'broker', 'user'),
     ...{ type: text('Normal or Super'), status: text('enable or disable') },
-    isHashed: booleanField('it has only password hashes, so only Kafka clients can use it'),
+    roles: text('its roles, joined by commas'),
+    isExternal: booleanField('it has no password, and logs in with a token or a certificate'),
+    isHashed: booleanField('it has only password hashes, so RocketMQ clients cannot use it'),
   }),
   Permission: objectOf({
     ...{ broker: text(), subject: text('User:name'), policy: text('Custom or Default') },

@@ -1,8 +1,8 @@
 import type { AccessControl } from '../../access/access-control.ts'
 import type { Caller, CallerSource } from '../../access/caller.ts'
 import type { AccountAdmin } from '../../auth/account-admin.ts'
-import type { Verdict } from '../../auth/authority.ts'
 import type { Action } from '../../auth/policy.ts'
+import type { Verdict } from '../../auth/principal.ts'
 import type { AdminCall } from '../../auth/requests/admin-call.ts'
 import type { Resource } from '../../auth/resource.ts'
 import type { VhostAccounts } from '../../auth/vhost-accounts.ts'
@@ -78,7 +78,8 @@ export interface AdminRequests {
 }
 
 export interface PermissionTest {
-  readonly username: string
+  /** A user's name, or the key of a login with a token. */
+  readonly loginKey: string
   readonly resource: Resource
   readonly action: Action
   readonly ip: string

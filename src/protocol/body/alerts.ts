@@ -30,6 +30,7 @@ export const ALERT_KINDS = [
   'slowDisk',
   'wrongClock',
   'certificates',
+  'identityProvider',
   'deadLetters',
   'queuesDown',
   'blockedPublishers',

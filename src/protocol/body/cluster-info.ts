@@ -96,3 +96,6 @@ export function decodeBrokerMemberGroup(body: Buffer): BrokerMemberGroup {
     brokerAddrs: fields.numberedTable('brokerAddrs', readText),
   }
 }
+
+/** The highest feature level of a NameServer with its own users, among its settings. Missing before 0.13.0. */
+export const FEATURE_LEVEL_SETTING = 'featureLevelMax'

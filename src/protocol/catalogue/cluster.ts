@@ -16,6 +16,14 @@ export type ClusterEntry = {
 /** From this feature level of the catalogue, all broker groups serve every protocol. Below it, only one serves some. */
 export const SPANNING_LEVEL = 8
 
+/** From this feature level of the catalogue, its users can have roles, and policies for queues and MQTT. */
+export const ROLES_LEVEL = 12
+
+/** Returns the catalogue's level for groups of a level. Levels that do not change it must not exclude older versions. */
+export function catalogueLevelFor(groupLevel: number): number {
+  return groupLevel >= ROLES_LEVEL ? ROLES_LEVEL : Math.min(groupLevel, SPANNING_LEVEL)
+}
+
 /** Cluster-wide data of the catalogue. Has one entry, with the empty key. */
 export const CLUSTER: EntryKind<ClusterEntry> = {
   name: 'cluster',

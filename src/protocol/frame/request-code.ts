@@ -305,3 +305,6 @@ export const INITIAL_USER = 'initialUser'
 
 /** Field of AUTH_GET_ACL and AUTH_LIST_ACL that also asks for RabbitMQ's permissions and the rules of devices. */
 export const ALL_RIGHTS = 'withOtherRights'
+
+/** Field in the responses to AUTH_LIST_ACL of a server that knows roles and external users. */
+export const HAS_ROLES = 'hasRoles'

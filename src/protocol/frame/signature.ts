@@ -3,7 +3,7 @@ import { createHmac, type Hmac } from 'node:crypto'
 /** Fields of a signed request (RocketMQ SessionCredentials). */
 export const ACCESS_KEY = 'AccessKey'
 export const SIGNATURE = 'Signature'
-const SECURITY_TOKEN = 'SecurityToken'
+export const SECURITY_TOKEN = 'SecurityToken'
 
 /** Marks a request that checks the login of a person or an agent. Only TernMQ reads this field. */
 export const LOGIN_CHECK = 'isLoginCheck'
@@ -15,8 +15,13 @@ export const SIGNATURE_LENGTH = 28
 export interface Credentials {
   readonly accessKey: string
   readonly secretKey: string
-  /** Session token of temporary credentials. */
+  /** Session token of temporary credentials, or the token of an identity provider. */
   readonly securityToken?: string | undefined
+}
+
+/** Returns the credentials for a token of an identity provider. The token is the proof, so the keys can be any text. */
+export function credentialsOfToken(securityToken: string): Credentials {
+  return { accessKey: 'token', secretKey: 'token', securityToken }
 }
 
 /** Signs outgoing requests with HMAC-SHA1, as RocketMQ requires (docs/protocol/remoting.md#signature). */

@@ -5,6 +5,9 @@ import { MqError } from '../../base/errors.ts'
 import { REMOTE_STORAGE } from './remote-storage.ts'
 import { BY_RECORD_TIME } from './reserve-time.ts'
 
+/** Whether MQTT, AMQP and JMS clients need the topic's permission to use its name at all. */
+export const PROTECTED_NAME = 'ternmq.protected.name'
+
 /** Kafka's numbers for the types of values. */
 export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
 
@@ -106,8 +109,9 @@ const RULES = {
   'segment.index.bytes': int('10485760', 4),
   'segment.jitter.ms': long('0'),
   'segment.ms': long('604800000', 1),
-  // The next three settings are TernMQ's own.
+  // The next four settings are TernMQ's own.
   'ternmq.key.index': flag('true', 'false'),
+  [PROTECTED_NAME]: flag('false', 'true'),
   [BY_RECORD_TIME]: flag('false', 'true'),
   'ternmq.whole.batches': flag('false', 'true'),
   'unclean.leader.election.enable': flag('false', 'true'),
@@ -119,10 +123,14 @@ export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(Object.entries(
 
 /**
  * Whether a topic setting survives when a request or file replaces all settings and omits it. This applies to two
- * values that are Kafka's defaults, so that an omission never starts uploads or changes retention.
+ * values that are Kafka's defaults, and to the protection of a name, so that an omission never starts uploads, changes
+ * retention or gives access.
  */
 export function isKeptIfOmitted([name, value]: readonly [string, string]): boolean {
-  return value.toLowerCase() === (name === BY_RECORD_TIME ? 'true' : name === REMOTE_STORAGE && 'false')
+  return (
+    value.toLowerCase() ===
+    (name === BY_RECORD_TIME || name === PROTECTED_NAME ? 'true' : name === REMOTE_STORAGE && 'false')
+  )
 }
 
 /** Splits the value of a list setting into its items. */

@@ -1,10 +1,20 @@
+import { isDeepStrictEqual } from 'node:util'
 import { type AccountAdmin, checkMayChange } from '../../auth/account-admin.ts'
-import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
-import { aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
+import { holderOf, subjectOf, usernameOf } from '../../auth/acl-table.ts'
+import { type Acl, aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
+import { senderOf } from '../../auth/request-sender.ts'
 import { asLocalChange, asQuery, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
 import { parseResourcePattern } from '../../auth/resource.ts'
-import { checkUsername, decodeUserChange, type User, type UserChange, userInfoJson } from '../../auth/user.ts'
+import { isBuiltInRole, isRole, ROLE_PREFIX, roleOfSubject } from '../../auth/roles.ts'
+import {
+  checkUsername,
+  decodeUserChange,
+  traitsOf,
+  type User,
+  type UserChange,
+  userInfoJson,
+} from '../../auth/user.ts'
 import type { UserEdit } from '../../auth/user-directory.ts'
 import { deleteUser, type UserTables } from '../../auth/user-entries.ts'
 import { hasMessagingEntry } from '../../auth/vhost-policies.ts'
@@ -12,8 +22,7 @@ import { MqError } from '../../base/errors.ts'
 import type { PasswordFeature } from '../../broker/tables/lifecycle/password-feature.ts'
 import { ignoredChange } from '../../protocol/frame/ignored-change.ts'
 import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
-import { ALL_RIGHTS, INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
-import { ACCESS_KEY } from '../../protocol/frame/signature.ts'
+import { ALL_RIGHTS, HAS_ROLES, INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { otherPoliciesOf, revokeGrants } from './other-rights.ts'
@@ -30,8 +39,6 @@ export interface AuthAdminPort extends AccountAdmin {
   readonly isCopy: (username?: string) => boolean
   /** The ids of the catalogues from which this server gets users. */
   readonly clusterIds: () => readonly string[]
-  /** @throws MqError notSupported if a server that gets the users could not read policies for queues and MQTT */
-  readonly useMessagingPolicies: () => void
   /** The features of the broker. Empty on a NameServer. */
   readonly features: () => readonly PasswordFeature[]
   /** Returns a digest of the replicated users (`UserReplication.digest`). Undefined without `haSecret`. */
@@ -83,9 +90,17 @@ async function withRulesRevoked(
 function userHandlers(port: AuthAdminPort): HandlersByCode {
   const { users, authority, directory } = port
   const changeFor = (request: Request, change: UserChange, edit: UserEdit): Response | Promise<Response> => {
-    const by = request.optionalText(ACCESS_KEY) ?? ''
-    return changeUser(port, usernameField(request), (tables, username) => {
-      checkMayChange({ authority, users: tables.users }, { by, username }, change)
+    const by = senderOf(authority, request, request.peer)
+    const name = usernameField(request)
+    if (change.isExternal && roleOfSubject(name) !== undefined)
+      throw new MqError(
+        'invalidParameter',
+        'a role is created by its first policy: ternmq acl grant Role:name',
+      )
+    checkMayChange(by, {}, change)
+    if (change.isExternal || change.roles?.length) port.useUnifiedRights()
+    return changeUser(port, name, (tables, username) => {
+      checkMayChange(by, tables.users.get(username))
       edit(tables, username)
     })
   }
@@ -111,7 +126,7 @@ function userHandlers(port: AuthAdminPort): HandlersByCode {
     [RequestCode.AUTH_GET_USER]: (request) => {
       const user = users.get(usernameField(request))
       if (!user) return {}
-      const reader = authority.principal(request.text(ACCESS_KEY))
+      const reader = senderOf(authority, request, request.peer)
       return { body: fastJsonBytes(port.secretReads.userInfoFor(reader, user, request.peer.address)) }
     },
     [RequestCode.AUTH_LIST_USER]: (request) => {
@@ -129,27 +144,60 @@ function userHandlers(port: AuthAdminPort): HandlersByCode {
   }
 }
 
-function isChangeApplied(
-  { password, userStatus = 'enable', userType = 'Normal' }: UserChange,
-  user?: User,
-): boolean {
-  return user?.userType === userType && user.userStatus === userStatus && user.password === password
+function isChangeApplied(change: UserChange, user?: User): boolean {
+  if (!user || (!change.isExternal && user.password !== change.password)) return false
+  return isDeepStrictEqual(traitsOf({ ...change, grants: user.grants }), traitsOf(user))
 }
 
-function userOf({ users }: UserTables, subject: string): string {
-  const username = usernameOf(subject)
-  if (users.get(username)) return username
+/** Returns the stored name of an existing user or role. */
+function existingHolderOf({ users }: UserTables, subject: string): string {
+  const user = users.get(holderOf(subject))
+  if (user && isRole(user) === (roleOfSubject(subject) !== undefined)) return user.username
   throw new MqError('noPermission', `the subject of ${subject.slice(0, 140)} is not exist`)
 }
 
+/** A role exists while it has policies. */
+function createRoleIfMissing({ users }: UserTables, name: string): void {
+  if (isBuiltInRole(name.slice(ROLE_PREFIX.length)))
+    throw new MqError('invalidParameter', `${name} is built in, and cannot be changed. Choose another name`)
+  if (!users.get(name)) users.create(name, { isExternal: true })
+}
+
+/** Removes the policy for one resource, or else all rights of a user or role. */
+function revoke(port: AuthAdminPort, request: Request): Response | Promise<Response> {
+  const [subject, resource] = [request.text('subject'), request.optionalText('resource')]
+  const type = parsePolicyType(request.optionalText('policyType'))
+  const [name, isOfRole] = [holderOf(subject), roleOfSubject(subject) !== undefined]
+  const user = resource ? undefined : port.users.get(name)
+  if (user?.roles) checkMayChange(senderOf(port.authority, request, request.peer), user)
+  const hasOthers = user !== undefined && otherPoliciesOf(user, port.features()).length > 0
+  // A catalogue gets the same request through each broker.
+  const mayLack = port.directory.isInCatalogue || hasOthers
+  const changed = changeUser(port, name, (tables) => {
+    if (isOfRole && mayLack && !tables.users.get(name)) return
+    existingHolderOf(tables, subject)
+    const pattern = resource ? parseResourcePattern(resource) : undefined
+    if (!pattern) revokeGrants(tables, name)
+    if (!mayLack || tables.acls.get(name)) tables.acls.delete(name, type, pattern)
+    if (isOfRole && !tables.acls.get(name)) deleteUser(tables, name)
+  })
+  return hasOthers ? withRulesRevoked(port, name, false, changed) : changed
+}
+
 function aclHandlers(port: AuthAdminPort): HandlersByCode {
-  const { acls, directory } = port
+  const { acls } = port
   const put = (request: Request): Response | Promise<Response> => {
     const { policies, subject } = decodeAcl(request.body, request.optionalText('subject') ?? '')
-    if (hasMessagingEntry(policies)) port.useMessagingPolicies()
-    return changeUser(port, usernameOf(subject), (tables) =>
-      tables.acls.put({ subject: subjectOf(userOf(tables, subject)), policies }),
-    )
+    const isOfRole = roleOfSubject(subject) !== undefined
+    if (isOfRole || hasMessagingEntry(policies)) port.useUnifiedRights()
+    return changeUser(port, holderOf(subject), (tables, name) => {
+      if (isOfRole && policies.size > 0) createRoleIfMissing(tables, name)
+      tables.acls.put({ subject: subjectOf(existingHolderOf(tables, subject)), policies })
+    })
+  }
+  const shown = ({ policies, subject }: Acl): Acl => {
+    const user = port.users.get(usernameOf(subject))
+    return { policies, subject: user && isRole(user) ? user.username : subject }
   }
   const othersOf = (isWanted: (subject: string) => boolean, resourceFilter: string): FastJsonObject[] =>
     port.users.list().flatMap((user) => {
@@ -165,26 +213,14 @@ function aclHandlers(port: AuthAdminPort): HandlersByCode {
   return {
     [RequestCode.AUTH_CREATE_ACL]: put,
     [RequestCode.AUTH_UPDATE_ACL]: put,
-    [RequestCode.AUTH_DELETE_ACL]: (request) => {
-      const [subject, resource] = [request.text('subject'), request.optionalText('resource')]
-      const type = parsePolicyType(request.optionalText('policyType'))
-      const username = usernameOf(subject)
-      const user = resource ? undefined : port.users.get(username)
-      const hasOthers = user !== undefined && otherPoliciesOf(user, port.features()).length > 0
-      const changed = changeUser(port, username, (tables) => {
-        userOf(tables, subject)
-        const pattern = resource ? parseResourcePattern(resource) : undefined
-        if (!pattern) revokeGrants(tables, username)
-        const mayLack = directory.isInCatalogue || hasOthers
-        if (!mayLack || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
-      })
-      return hasOthers ? withRulesRevoked(port, username, false, changed) : changed
-    },
+    [RequestCode.AUTH_DELETE_ACL]: (request) => revoke(port, request),
     [RequestCode.AUTH_GET_ACL]: (request) => {
-      const username = userOf(port, request.text('subject'))
+      const given = request.text('subject')
+      if (roleOfSubject(given) !== undefined && !port.users.get(holderOf(given))) return {}
+      const username = existingHolderOf(port, given)
       const subject = subjectOf(username)
       const policies = acls.get(username)
-      const own = policies ? [aclJson({ subject, policies })] : []
+      const own = policies ? [aclJson(shown({ subject, policies }))] : []
       if (!request.optionalText(ALL_RIGHTS)) return own[0] ? { body: fastJsonBytes(own[0]) } : {}
       return listed([...own, ...othersOf((each) => each === subject, '')])
     },
@@ -195,7 +231,11 @@ function aclHandlers(port: AuthAdminPort): HandlersByCode {
       const others = request.optionalText(ALL_RIGHTS)
         ? othersOf((each) => each.includes(subjects), resources)
         : []
-      return listed([...acls.list(subjects, resources).map(aclJson), ...others])
+      const own = acls
+        .list(subjects, resources)
+        .map(shown)
+        .filter(({ subject }) => subject.includes(subjects))
+      return { ...listed([...own.map(aclJson), ...others]), extFields: { [HAS_ROLES]: 'true' } }
     },
   }
 }

@@ -1,4 +1,5 @@
-// The rights of a user that are no policies: RabbitMQ's permissions, and the rules of features such as MQTT.
+// The rights of a user that are no policies: its roles, RabbitMQ's permissions, and the rules of features such as MQTT.
+import { ROLE_PREFIX } from '../../auth/roles.ts'
 import type { User } from '../../auth/user.ts'
 import type { UserTables } from '../../auth/user-entries.ts'
 import { NO_GRANTS, VHOST_ACTIONS, type VhostGrants } from '../../auth/vhost-grants.ts'
@@ -6,10 +7,11 @@ import type { ListedRight, PasswordFeature } from '../../broker/tables/lifecycle
 
 /** Returns them in the form of RocketMQ's policies, under types of their own. */
 export function otherPoliciesOf(
-  { grants = NO_GRANTS, username }: User,
+  { grants = NO_GRANTS, roles = [], username }: User,
   features: readonly PasswordFeature[],
 ): { policyType: string; entries: ListedRight[] }[] {
   return [
+    { policyType: 'Role', entries: roles.map((role) => allowed(ROLE_PREFIX + role, [])) },
     { policyType: 'RabbitMQ', entries: rightsIn(grants) },
     { policyType: 'Device', entries: features.flatMap((each) => each.rightsOf?.(username) ?? []) },
   ].filter(({ entries }) => entries.length > 0)
@@ -17,16 +19,12 @@ export function otherPoliciesOf(
 
 /** Empty grants stay, because a user without any has all virtual hosts while `authorizationEnabled` is off. */
 export function revokeGrants({ users }: UserTables, username: string): void {
-  const grants = users.get(username)?.grants
+  const { grants, roles } = users.get(username) ?? {}
   if (grants && rightsIn(grants).length > 0) users.update(username, { grants: NO_GRANTS })
+  if (roles) users.update(username, { roles: [] })
 }
 
 function rightsIn({ permissions, tags, topicPermissions }: VhostGrants): ListedRight[] {
-  const allowed = (resource: string, actions: string[]): ListedRight => ({
-    resource,
-    actions,
-    decision: 'Allow',
-  })
   return [
     ...permissions.map((each) =>
       allowed(
@@ -39,4 +37,8 @@ function rightsIn({ permissions, tags, topicPermissions }: VhostGrants): ListedR
     ),
     ...(tags.length > 0 ? [allowed('Management API', [...tags])] : []),
   ]
+}
+
+function allowed(resource: string, actions: string[]): ListedRight {
+  return { resource, actions, decision: 'Allow' }
 }

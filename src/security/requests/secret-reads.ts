@@ -1,4 +1,4 @@
-import type { Principal } from '../../auth/authority.ts'
+import type { Principal } from '../../auth/principal.ts'
 import { type User, userInfoJson } from '../../auth/user.ts'
 import type { Host } from '../../base/host.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'

@@ -118,7 +118,7 @@ function processEnvironment(): CliEnvironment {
 function securityOf(
   variables: NodeJS.ProcessEnv,
   side?: 'source',
-): Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'> {
+): Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'securityToken' | 'tls'> {
   const { sourceAccessKey, sourceSecretKey, sourceTls } = clientVariables
   const names = side
     ? { accessKey: sourceAccessKey, secretKey: sourceSecretKey, tls: sourceTls }
@@ -126,6 +126,9 @@ function securityOf(
   const accessKey = variables[names.accessKey]
   const secretKey = variables[names.secretKey]
   const tls = variables[names.tls]
+  const securityToken = side ? undefined : variables[clientVariables.token]?.trim()
+  if (securityToken && accessKey)
+    throw new MqError('invalidParameter', `Set only one of ${clientVariables.token} and ${names.accessKey}.`)
   if (Boolean(accessKey) !== Boolean(secretKey))
     throw new MqError(
       'invalidParameter',
@@ -134,6 +137,7 @@ function securityOf(
   return {
     ...(accessKey && { accessKey }),
     ...(secretKey && { secretKey }),
+    ...(securityToken && { securityToken }),
     ...(tls && { tls: booleanOf(tls) ?? { ca: readCaFile(tls, names.tls) } }),
   }
 }

@@ -8,6 +8,7 @@ const DEFAULT_PORT = '8082'
 interface Flags extends RemoteFlags {
   readonly readOnly?: boolean
   readonly schemasFile?: string
+  readonly identityFile?: string
 }
 
 /**
@@ -26,6 +27,7 @@ export function addDashboardCommand(
     .option('--read-only', 'refuse all changes')
     .option('--idle-minutes <minutes>', 'time without activity after which a user is logged out (default 30)')
     .option('--schemas-file <file>', 'names the schemas of Avro and Protobuf (default: TERNMQ_SCHEMAS_FILE)')
+    .option('--identity-file <file>', "the brokers' identityFile, for logins at its identity provider")
     .option('--port <port>', `port of the dashboard (default ${DEFAULT_PORT}). 0: any free port`)
   addClusterFlags(command, program)
   addHttpFlags(command)
@@ -35,6 +37,7 @@ export function addDashboardCommand(
       namesrv: await chosenNamesrv(environment, program, own),
       security: security(),
       schemasFile: own.schemasFile ?? environment.variables.TERNMQ_SCHEMAS_FILE ?? '',
+      identityFile: own.identityFile ?? '',
       isReadOnly: own.readOnly === true,
     }
     const { serveDashboard } = await import('../dashboard/remote-code.ts')

@@ -14,12 +14,13 @@ const RESPONSE_TIMEOUT_MS = 120_000
 export function rabbitmqClients(
   { net }: Host,
   signal: AbortSignal,
-  securityOf: (side: ImportSide) => Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>,
+  securityOf: (side: ImportSide) => Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'securityToken' | 'tls'>,
 ): RabbitmqLinks {
   const tlsOf = (side: ImportSide): ClientTls => clientTlsOf(securityOf(side).tls || true)
   return {
     loginOf(side) {
-      const { accessKey: user, secretKey: password } = securityOf(side)
+      const { accessKey: user, secretKey: password, securityToken } = securityOf(side)
+      if (securityToken) return { user: '', password: securityToken }
       return user && password ? { user, password } : undefined
     },
     async request(side, url, { password, user }, body) {

@@ -271,6 +271,7 @@ function serveHttp(all: StartupContext, servers: ProcessServers): Promise<HttpSe
     config: values,
     pageDir: new URL('dashboard/', import.meta.url),
     users: () => servers.system.users,
+    signOn: () => servers.system.signOn,
     access: (caller) => clusterAccessOf(servers.system, servers.siblings, caller),
   })
   const serving = httpServingOf(all, servers, dashboard)

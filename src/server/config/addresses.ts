@@ -90,7 +90,7 @@ export function checkBindAddress(
   if (place !== undefined)
     throw new MqError(
       'badSetting',
-      `${place} can be reached from other machines, and authentication is off: anyone who can connect could read, write and ` +
+      `${place} can be reached from other machines, and ${config.authenticationEnabled ? 'authorization is off: each user' : 'authentication is off: anyone who can connect'} could read, write and ` +
         'delete messages. Set authenticationEnabled and authorizationEnabled, or add --insecure-open to allow it',
     )
   for (const protocol of config.proxyProtocolAddresses === '' ? list : []) {

@@ -2,6 +2,7 @@
 export const clientVariables = {
   accessKey: 'TERNMQ_ACCESS_KEY',
   secretKey: 'TERNMQ_SECRET_KEY',
+  token: 'TERNMQ_TOKEN',
   tls: 'TERNMQ_TLS',
   sourceAccessKey: 'TERNMQ_SOURCE_ACCESS_KEY',
   sourceSecretKey: 'TERNMQ_SOURCE_SECRET_KEY',

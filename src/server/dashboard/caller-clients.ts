@@ -107,8 +107,10 @@ export class CallerClients {
       )
     const host = { ...this.#host, net: this.#host.net.secured(security) }
     const instanceName = `ternmq-${origin.via}-${host.random.bytes(4).toString('hex')}`
-    const { credentials } = caller
-    const keys = credentials && { accessKey: credentials.accessKey, secretKey: credentials.secretKey }
-    return connectAs({ ...origin, address: caller.address }, { namesrv, host, instanceName, ...keys })
+    const { securityToken, ...keys } = caller.credentials ?? {}
+    return connectAs(
+      { ...origin, address: caller.address },
+      { namesrv, host, instanceName, ...keys, ...(securityToken && { securityToken }) },
+    )
   }
 }

@@ -31,5 +31,7 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
 /** Whether the caller's rights depend on its source address, which the dashboard must then forward to servers. */
 export function needsCallerAddress(users: Authority | undefined, { address, credentials }: Caller): boolean {
   if (!credentials || isLoopback(address)) return false
-  return users?.principal(credentials.accessKey)?.dependsOnAddress === true
+  const { accessKey, securityToken } = credentials
+  const user = securityToken ? users?.tokens?.holderOfTicket(securityToken) : users?.principal(accessKey)
+  return user?.dependsOnAddress === true
 }

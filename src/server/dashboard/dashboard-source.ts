@@ -1,4 +1,5 @@
 import type { Authority } from '../../auth/authority.ts'
+import type { SignOnSettings } from '../../auth/identity.ts'
 import type { Host } from '../../base/host.ts'
 import type { Caller } from '../../dashboard/api/api-request.ts'
 import type { Config } from '../config/settings.ts'
@@ -12,5 +13,6 @@ export interface DashboardSource {
   readonly pageDir: URL
   /** Returns the users who can log in. Undefined without authentication, and until they are loaded. */
   readonly users: () => Authority | undefined
+  readonly signOn?: () => SignOnSettings | undefined
   readonly access: (caller?: Caller) => ClusterAccess
 }

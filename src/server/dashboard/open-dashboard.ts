@@ -17,13 +17,13 @@ export function openDashboard(source: DashboardSource): ServedDashboard {
   const needsLogin = config.authenticationEnabled || config.aclEnable
   return connectDashboard(source, {
     rules: accessRulesOf(config),
-    users: localAuthenticator(needsLogin, users),
+    users: localAuthenticator(needsLogin, source.host.random, users),
   })
 }
 
 /** Connects the dashboard to node:http, the files of its page, and its worker. */
 export function connectDashboard(
-  { host, config, pageDir, access }: Omit<DashboardSource, 'users'>,
+  { host, config, pageDir, access, signOn }: Omit<DashboardSource, 'users'>,
   { rules, users }: Pick<DashboardParts, 'rules' | 'users'>,
 ): ServedDashboard {
   const { clock, log, random } = host
@@ -47,7 +47,7 @@ export function connectDashboard(
     forget: (owner) => worker.forget(owner),
   }
   const dashboard = new Dashboard({
-    ...{ clock, log, random, version, rules, users, runner },
+    ...{ clock, log, random, version, rules, users, runner, signOn },
     isReadOnly: config.dashboardMode === 'readOnly',
     idleMinutes: config.dashboardIdleMinutes,
     namesrv: () => access().namesrv,

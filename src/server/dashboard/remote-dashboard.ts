@@ -6,6 +6,7 @@ import { ClusterUsers } from '../../dashboard/access/cluster-users.ts'
 import { sendJson } from '../../dashboard/exchange.ts'
 import { HttpError } from '../../dashboard/http-error.ts'
 import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
+import { readIdentityFile } from '../../security/identity/identity-file.ts'
 import type { ServedDashboard } from '../http/served-dashboard.ts'
 import { ANONYMOUS_USER } from './caller-clients.ts'
 import { httpConfigOf } from './http-config.ts'
@@ -22,8 +23,9 @@ import type { DashboardSettings } from './remote-settings.ts'
 export function serveDashboard(settings: DashboardSettings, interrupt: AbortSignal): Promise<void> {
   return runRemote({ ...settings, via: 'dashboard', interrupt }, async (remote) => {
     const { access, host } = remote
-    const { isReadOnly, namesrv, schemasFile, security } = settings
+    const { identityFile, isReadOnly, namesrv, schemasFile, security } = settings
     const http = httpConfigOf(settings.http, host.log)
+    const signOn = identityFile === '' ? undefined : readIdentityFile(host.disk, identityFile).signOn
     const logins = new ClusterLogins(host.clock, (work) => remote.use(ANONYMOUS_USER, false, work))
     const users = await loadClusterUsers(remote, logins, settings.http.insecureOpen === true)
     const dashboard = connectDashboard(
@@ -32,6 +34,7 @@ export function serveDashboard(settings: DashboardSettings, interrupt: AbortSign
         config: { ...http.config, schemasFile, dashboardMode: isReadOnly ? 'readOnly' : 'enabled' },
         pageDir: new URL('dashboard/', import.meta.url),
         access: () => access,
+        signOn: () => signOn,
       },
       { rules: http.rules, users },
     )

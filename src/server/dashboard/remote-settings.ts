@@ -2,7 +2,7 @@
 import type { ConnectOptions } from '../../client/index.ts'
 
 /** The credentials and TLS options for connecting to the cluster, from environment variables. */
-export type ConnectSecurity = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
+export type ConnectSecurity = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'securityToken' | 'tls'>
 
 /** How `ternmq dashboard` or `ternmq mcp` connects to its cluster. */
 export interface ClusterSettings {
@@ -28,5 +28,7 @@ export interface DashboardSettings extends ClusterSettings {
   readonly isReadOnly: boolean
   /** The path of the file that lists message schemas. Empty if there is none. */
   readonly schemasFile: string
+  /** The path of the file with the identity provider for logins. Empty if there is none. */
+  readonly identityFile: string
   readonly http: HttpFlags
 }

@@ -86,6 +86,11 @@ async function checkUsers(examination: InstallationCheck, { sources, values }: L
   await examination.attempt('users', (host) =>
     warnOfUnreadRocketmqAccounts(host, { ...values, plainAclFile }, opened?.value),
   )
+  if (values.identityFile !== '') {
+    const { readIdentityFile } = await import('../../security/identity/identity-file.ts')
+    const read = await examination.attempt('tokens', async () => readIdentityFile(disk, values.identityFile))
+    if (read?.value) report('tokens', `issuers in ${values.identityFile}: ${read.value.issuers.length}`)
+  }
   if (authenticationEnabled) reportUsers(report, values, storedUserCount(disk, values.storePathRootDir))
   else if (!aclEnable) report('users', 'none are needed: authentication is off')
 }

@@ -1,6 +1,7 @@
 import { serveStdio } from '@modelcontextprotocol/server/stdio'
 import { errorText } from '../../admin/cli/error-text.ts'
 import type { Caller } from '../../mcp/tool-server.ts'
+import { credentialsOfToken } from '../../protocol/frame/signature.ts'
 import type { McpContext } from './mcp-context.ts'
 import type { McpSettings } from './mcp-settings.ts'
 
@@ -31,8 +32,13 @@ export async function serveStandardStreams(serving: McpContext, settings: McpSet
 
 /** Returns the MCP caller with the environment's credentials. It connects on demand, so the cluster may start later. */
 function environmentCaller({ signal, use }: McpContext, { namesrv, security }: McpSettings): Caller {
-  const { accessKey, secretKey, tls } = security
-  const credentials = accessKey && secretKey ? { accessKey, secretKey } : undefined
+  const { accessKey, secretKey, securityToken, tls } = security
+  const credentials =
+    accessKey && secretKey
+      ? { accessKey, secretKey }
+      : securityToken
+        ? credentialsOfToken(securityToken)
+        : undefined
   return {
     user: accessKey,
     signal,

@@ -49,7 +49,7 @@ export function brokerSetupOf({
   const history = { wasAccepted: false }
   return {
     features: [...config.modules.flatMap(({ features }) => features), ...(tier ? [tier] : [])],
-    monitors: { alerting, trends, certificates },
+    monitors: { alerting, trends, certificates, identityProviders: auth.issuers },
     hasBucket: tier !== undefined,
     files: fileCatalogueOf(config.modules),
     advertised: (port) => resolveAdvertised(host, values, port),

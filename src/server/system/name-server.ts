@@ -1,5 +1,6 @@
 import { AccessControl } from '../../access/access-control.ts'
 import type { Host } from '../../base/host.ts'
+import { RELEASE } from '../../base/release.ts'
 import { SourceAddresses } from '../../modules/rocketmq/remoting/guard/source-addresses.ts'
 import { NamesrvGateway } from '../../modules/rocketmq/remoting/namesrv-gateway.ts'
 import { RequestTable } from '../../modules/rocketmq/remoting/requests.ts'
@@ -7,7 +8,7 @@ import { KV_FILE } from '../../nameserver/kv-config.ts'
 import { NAMESRV_SETTINGS_FILE, NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { KEPT_QUEUES_FILE } from '../../nameserver/routes/kept-queues-file.ts'
-import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
+import { FEATURE_LEVEL_SETTING, OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { type Config, settingNames, settingOf } from '../config/settings.ts'
 import type { SharedParts } from './shared-parts.ts'
 import type { UserGate } from './user-gate.ts'
@@ -43,7 +44,8 @@ export function makeNamesrvGateway({
     facts: {
       listenPort: String(namesrvPort),
       bindAddress,
-      ...(config.values.authenticationEnabled && !hasBroker && { [OWN_USERS_SETTING]: 'true' }),
+      ...(config.values.authenticationEnabled &&
+        !hasBroker && { [OWN_USERS_SETTING]: 'true', [FEATURE_LEVEL_SETTING]: String(RELEASE.level) }),
     },
   })
   const access = new AccessControl({

@@ -1,10 +1,11 @@
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
+import type { SignOnSettings } from '../../auth/identity.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
 import { repairStateFiles } from '../../base/file-checks.ts'
 import { FileRepairs } from '../../base/file-repairs.ts'
 import { GroupClock } from '../../base/group-clock.ts'
-import { httpPost } from '../../base/host/real/http-calls.ts'
+import { httpGet, httpPost } from '../../base/host/real/http-calls.ts'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
@@ -187,6 +188,10 @@ export class System {
     return this.#connectionBudget.memory
   }
 
+  get signOn(): SignOnSettings | undefined {
+    return this.#auth?.issuers?.signOn
+  }
+
   /** The users who can log in. Undefined without authentication, and until they are up to date. */
   get users(): Authority | undefined {
     return this.userProblem ? undefined : this.#auth?.users
@@ -239,7 +244,7 @@ export class System {
     const { protocols, values } = this.#options.config
     return (
       this.#tls.hasFiles ||
-      this.#auth?.plainAcl !== undefined ||
+      (this.#auth?.plainAcl ?? this.#auth?.issuers) !== undefined ||
       protocols.some((each) => each.hasFiles?.(values))
     )
   }
@@ -248,6 +253,7 @@ export class System {
   reload(): void {
     this.#tls.reload()
     void this.#auth?.plainAcl?.reload()
+    this.#auth?.issuers?.reload()
     this.listeners?.reload()
   }
 
@@ -384,7 +390,7 @@ export class System {
     const { host, config, hasBroker } = this.#options
     const rootDir = config.values.storePathRootDir
     const dir = hasBroker ? AUTH_FOLDER.pathIn(rootDir) : NAMESRV_AUTH_FOLDER.pathIn(rootDir)
-    this.#auth = await Auth.open(host, this.#turn, config.values, dir)
+    this.#auth = await Auth.open(host, this.#turn, config.values, dir, httpGet)
     return this.#auth
   }
 

@@ -12,7 +12,13 @@ export const grpc: Driver = {
   creation: { request: 'GRPC_QUERY_ROUTE', isChange: false },
 
   async connect(address, user) {
-    const client = new TestGrpcClient(await dial(address), user && signedBy(user.accessKey, user.secretKey))
+    const client = new TestGrpcClient(
+      await dial(address),
+      user && {
+        ...signedBy(user.accessKey, user.secretKey),
+        ...(user.securityToken && { 'x-mq-session-token': user.securityToken }),
+      },
+    )
     return {
       createTopic: async (name) => client.ask('QueryRoute', { topic: { name } }).then(check, closed),
       send: async (topic, text) =>

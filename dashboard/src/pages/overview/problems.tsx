@@ -103,6 +103,12 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     hasCause: true,
   },
   certificates: { sentence: '{broker} ({address}) needs new files for TLS.', ...toBrokers, hasCause: true },
+  identityProvider: {
+    sentence: '{broker} ({address}) has a problem with an identity provider.',
+    ...toBrokers,
+    hasCause: true,
+  },
+  missingGrant: { sentence: '{user} lacks a permission for the topic {topic}.', hasCause: true },
   keeperDown: { sentence: 'The keeper {broker} is unavailable.', ...toCluster, tab: 'groups' },
   brokerGroupDown: { sentence: 'Broker group {broker} is missing.', ...toCluster, tab: 'groups' },
   awaitsCatalogue: { sentence: 'Broker {broker} waits for the catalogue.', ...toCluster, tab: 'groups' },

@@ -28,6 +28,9 @@ export function PermissionTest(): ReactNode {
     { value: 'Topic', label: t('Topic') },
     { value: 'Group', label: t('Group') },
     { value: 'Cluster', label: t('Cluster') },
+    { value: 'Queue', label: t('Queue') },
+    { value: 'Exchange', label: t('Exchange') },
+    { value: 'Mqtt', label: t('MQTT topic') },
   ]
   return (
     <>

@@ -16,6 +16,8 @@ export const ACTIONS: readonly string[] = ['Pub', 'Sub', 'Get', 'List', 'Create'
 interface Policy {
   readonly broker: string
   readonly subject: string
+  /** `Custom` or `Default` for a policy. Otherwise `Role`, `RabbitMQ` or `Device`. */
+  readonly policy: string
   readonly resource: string
   readonly actions: string
   readonly decision: string
@@ -57,6 +59,23 @@ export function Decision({ isAllowed }: { readonly isAllowed: boolean }): ReactN
 }
 
 function revokeButtonOf(policy: Policy): ReactNode {
+  if (policy.policy !== 'Custom' && policy.policy !== 'Default')
+    return (
+      <ChangeButton look="row" label={t('Remove all')} title={t('Remove all')}>
+        <ChangeForm
+          verb="acl revoke"
+          input={{ subject: policy.subject }}
+          confirm={policy.subject}
+          action={t('Remove')}
+        >
+          <Notice tone="warning">
+            {t('This removes all policies, roles, permissions for virtual hosts and MQTT rules of {user}.', {
+              user: policy.subject,
+            })}
+          </Notice>
+        </ChangeForm>
+      </ChangeButton>
+    )
   return (
     <ChangeButton look="row" label={t('Remove')} title={t('Remove policy')}>
       <RevokeForm policy={policy} />
@@ -98,7 +117,7 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
     sourceIps: '',
   })
   const { user: name, ...policy } = values
-  const subject = `User:${name.trim().replace(/^User:/, '')}`
+  const subject = /^(User|Role):/.test(name.trim()) ? name.trim() : `User:${name.trim()}`
   const replaced = usePolicies(subject, values.resources)
   // the consent is for these policies only
   const [consent, setConsent] = useState('')
@@ -113,12 +132,17 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
   ]
   return (
     <ChangeForm verb="acl grant" input={{ ...policy, subject }} action={t('Save')} obstacle={obstacle}>
-      <TextInput label={t('User')} required {...text('user')} />
+      <TextInput
+        label={t('User')}
+        description={t('For a role, write Role:name.')}
+        required
+        {...text('user')}
+      />
       <TextInput
         data-autofocus
         label={t('Resources')}
         description={t('A consumer needs Sub for its topics and for its group.')}
-        placeholder="Topic:orders*,Group:billing"
+        placeholder="Topic:orders*,Group:billing,Queue:jobs,Mqtt:home/#"
         required
         {...text('resources')}
       />

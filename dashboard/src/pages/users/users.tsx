@@ -1,5 +1,6 @@
 import { Checkbox, Group, Text, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
+import type { Input } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import { useSession } from '../../api/session.ts'
 import { acrossBrokers } from '../../parts/across-brokers.ts'
@@ -17,6 +18,8 @@ interface User {
   readonly user: string
   readonly type: string
   readonly status: string
+  readonly roles?: string
+  readonly isExternal?: boolean
 }
 
 export function Users(): ReactNode {
@@ -43,6 +46,7 @@ export function Users(): ReactNode {
               key: 'type',
               cell: ({ type }) => (type === 'Super' ? t('Super user') : t('Normal user')),
             },
+            { title: t('Roles'), key: 'roles', kind: 'long' },
             {
               title: t('State'),
               key: 'status',
@@ -82,8 +86,8 @@ function Actions({ user }: { readonly user: User }): ReactNode {
   )
 }
 
-function OwnUserNotice({ name }: { readonly name: string }): ReactNode {
-  if (useSession().data?.user !== name) return null
+function OwnUserNotice({ name }: { readonly name: string | undefined }): ReactNode {
+  if (useSession().data?.user !== name || name === undefined) return null
   return <Notice tone="warning">{t('This is your own user. You cannot undo this change yourself.')}</Notice>
 }
 
@@ -92,18 +96,22 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
   const { values, text, flag } = useFields({
     username: user?.user ?? '',
     password: '',
+    roles: user?.roles ?? '',
+    isExternal: String(user?.isExternal === true),
     isSuper: String(user?.type === 'Super'),
     isEnabled: String(user?.status !== 'disable'),
   })
   const type = values.isSuper === 'true' ? 'Super' : 'Normal'
   const status = values.isEnabled === 'true' ? 'enable' : 'disable'
-  const rows = acrossBrokers(useVerb<User>('acl users').data?.rows ?? [])
-  const differs = rows.filter((row) => row.user === user?.user).length > 1
+  const differs = useDiffers(user)
   const changes = changesOf(user, { type, status })
-  const isRepair = differs && values.password === '' && Object.keys(changes).length === 0
+  const isExternal = values.isExternal === 'true'
+  const identity = identityChangesOf(user, values.roles.trim(), isExternal)
+  const isRepair = differs && values.password === '' && Object.keys({ ...changes, ...identity }).length === 0
   const input = {
     username: values.username.trim(),
     password: values.password,
+    ...identity,
     ...(isRepair ? { type, status } : changes),
   }
   return (
@@ -128,16 +136,22 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
         description={user && t('Leave it empty to keep the present one.')}
         type="password"
         autoComplete="new-password"
-        required={!user}
+        required={!user && !isExternal}
         {...text('password')}
       />
+      <Checkbox
+        label={t('External')}
+        description={t('It logs in with a token or a certificate.')}
+        {...flag('isExternal')}
+      />
+      <TextInput label={t('Roles')} placeholder="viewer,billing" {...text('roles')} />
       <Checkbox
         label={t('Super user')}
         description={t('A super user may do everything.')}
         {...flag('isSuper')}
       />
       {user && <Checkbox label={t('Enabled')} {...flag('isEnabled')} />}
-      {user && (input.type === 'Normal' || input.status === 'disable') && <OwnUserNotice name={user.user} />}
+      {takesRights(input) && <OwnUserNotice name={user?.user} />}
     </ChangeForm>
   )
 }
@@ -145,4 +159,21 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
 /** The row may be of a broker that has missed a change, so its other values must not reach the rest. */
 function changesOf(user: User | undefined, { type, status }: Pick<User, 'type' | 'status'>): Partial<User> {
   return { ...(type !== user?.type && { type }), ...(user && status !== user.status && { status }) }
+}
+
+function identityChangesOf(user: User | undefined, roles: string, isExternal: boolean): Input {
+  return {
+    ...(roles !== (user?.roles ?? '') && (roles === '' ? { clearRoles: true } : { roles })),
+    ...(isExternal && !user?.isExternal && { external: true }),
+  }
+}
+
+function takesRights({ status, type }: Partial<User>): boolean {
+  return type === 'Normal' || status === 'disable'
+}
+
+/** Whether the brokers have different versions of a user. */
+function useDiffers(user: User | undefined): boolean {
+  const rows = acrossBrokers(useVerb<User>('acl users').data?.rows ?? [])
+  return rows.filter((row) => row.user === user?.user).length > 1
 }

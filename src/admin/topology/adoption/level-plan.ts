@@ -1,13 +1,14 @@
 import { groupedBy } from '../../../base/lists.ts'
 import { ClientError } from '../../../client/client-error.ts'
 import { RAISE_LEVEL } from '../../../protocol/catalogue/adoption.ts'
-import { CLUSTER, SPANNING_LEVEL } from '../../../protocol/catalogue/cluster.ts'
+import { CLUSTER, ROLES_LEVEL, SPANNING_LEVEL } from '../../../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { KAFKA_USE_INFO, LATER_PORT_INFO } from '../../../protocol/model/port-facts.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../../cluster/cluster.ts'
 import { mapConcurrently } from '../../cluster/many-requests.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
 import { extendedInfo } from '../../cluster/runtime-info.ts'
+import { namesrvsBelow } from '../../users/namesrv-users.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import type { UpgradePlan } from '../replication/group-upgrade.ts'
 import type { AdoptionPlan } from './adoption-plan.ts'
@@ -15,7 +16,9 @@ import type { AdoptionPlan } from './adoption-plan.ts'
 /** The plan for raising a catalogue's feature level, after which its groups appear as one cluster to Kafka clients. */
 export interface LevelPlan {
   /** The feature level change to make. Undefined if the level stays. */
-  readonly raise?: { readonly leader: CatalogueReader; readonly first: string | undefined } | undefined
+  readonly raise?:
+    | { readonly leader: CatalogueReader; readonly first: string | undefined; readonly level: number }
+    | undefined
   readonly obstacles: readonly string[]
   readonly notes: readonly string[]
 }
@@ -36,7 +39,7 @@ export async function planLevel(
 ): Promise<LevelPlan> {
   const leader = steps[0]?.leader
   if (!leader) return { obstacles: [], notes: [] }
-  const isRaised = ((await reader?.all(CLUSTER))?.get('')?.level ?? 0) >= SPANNING_LEVEL
+  const present = (await reader?.all(CLUSTER))?.get('')?.level ?? 0
   const recorded = (await reader?.all(GROUPS))?.keys() ?? []
   const groups = new Set([keeper, ...recorded, ...steps.map((step) => step.leader.status.group)])
   const registered = await cluster.selectedBrokers({ cluster: leader.status.clusterName })
@@ -44,26 +47,32 @@ export async function planLevel(
     [...groups].flatMap((group) => registered.filter(({ brokerName }) => brokerName === group)),
     (broker) => fetchLevelInfo(cluster, broker, upgrades),
   )
-  const behind = [...groups].filter(
-    (group) =>
-      !brokers.some(({ brokerName, tableLevel }) => brokerName === group && tableLevel >= SPANNING_LEVEL),
-  )
-  if (!isRaised && behind.length > 0)
+  const below = (wanted: number): string[] =>
+    [...groups].filter(
+      (group) => !brokers.some(({ brokerName, tableLevel }) => brokerName === group && tableLevel >= wanted),
+    )
+  const behind = below(SPANNING_LEVEL)
+  if (present < SPANNING_LEVEL && behind.length > 0)
     return {
       obstacles: [],
       notes: [`The catalogue keeps its level until these groups run and are upgraded: ${behind.join(', ')}.`],
     }
+  const olderNamesrvs = present < ROLES_LEVEL ? await namesrvsBelow(cluster, ROLES_LEVEL) : []
+  const older = present < ROLES_LEVEL ? [...below(ROLES_LEVEL), ...olderNamesrvs] : []
+  const level = older.length > 0 ? SPANNING_LEVEL : ROLES_LEVEL
+  const waiting =
+    older.length > 0 ? [`Roles wait until these servers run and are upgraded: ${older.join(', ')}.`] : []
   const { first, notes, obstacles } = planKafkaMerge(brokers.filter(({ level }) => level >= SPANNING_LEVEL))
   return {
     obstacles,
-    notes: [...notes, ...portNotes(brokers)],
-    raise: isRaised ? undefined : { leader, first },
+    notes: [...notes, ...portNotes(brokers), ...waiting],
+    raise: present >= level ? undefined : { leader, first, level },
   }
 }
 
 /** @throws ClientError */
 export async function raiseLevel({ raise }: LevelPlan): Promise<void> {
-  await raise?.leader.call(RAISE_LEVEL, { level: SPANNING_LEVEL, first: raise.first })
+  await raise?.leader.call(RAISE_LEVEL, { level: raise.level, first: raise.first })
 }
 
 async function fetchLevelInfo(

@@ -1,6 +1,7 @@
 import { highestOf, pushAll } from '../../../base/lists.ts'
 import { RELEASE } from '../../../base/release.ts'
 import { ClientError } from '../../../client/client-error.ts'
+import { PENDING_DENIES_INFO } from '../../../protocol/body/crossings.ts'
 import { isInRaftConfig, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
 import { decodeRetentionChanges, type RetentionChange } from '../../../protocol/body/topic-retention.ts'
 import { type UpgradeRequest, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
@@ -75,6 +76,9 @@ async function dryRunUpgrade(cluster: Cluster, plan: UpgradePlan): Promise<Upgra
       const { hasDeletedEarly } = extFields
       const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
       pushAll(queueChanges, JSON.parse(extFields.queueChanges ?? '[]'))
+      const denied = extFields[PENDING_DENIES_INFO]
+      if (denied)
+        queueChanges.push(`A Deny for a topic or an MQTT topic begins to withhold messages from: ${denied}.`)
       if (page.length === 0)
         return { ...plan, fullDisk, queueChanges, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
       pushAll(adoptions, page)

@@ -29,6 +29,8 @@ export class Dispatcher {
   readonly #parts: DeliveryParts
   readonly #removals: Removals
   #selection: Selection | undefined
+  /** Stands for the first single-message request in `#selection`, if that request has a selector. */
+  #getReceiver: Receiver | undefined
   #arrivals: OverflowArrivals | undefined
   /** The pending `whenDrained` callbacks, each with the next message id at the time of its registration. */
   #drainCallbacks: Map<Receiver, { readonly callback: () => void; readonly end: number }> | undefined
@@ -116,6 +118,13 @@ export class Dispatcher {
     return true
   }
 
+  rescan(consumer: Receiver): void {
+    if (!this.#selection || !this.consumers.has(consumer)) return
+    this.#selection.consumerChanged(consumer)
+    this.consumers.wake()
+    this.#parts.readyQueues.wake(this.queue)
+  }
+
   /** Calls back once when the queue has no message left for the receiver. */
   whenDrained(receiver: Receiver, callback: () => void): void {
     if (!this.consumers.has(receiver) && !this.browsers?.has(receiver)) return
@@ -148,14 +157,14 @@ export class Dispatcher {
     }
     if (!cursor || !consumer) this.#wereConsumersWaiting = consumer !== undefined
     if (!cursor) {
-      while (this.getRequests.length > 0) this.getRequests.shift()?.empty()
+      while (this.getRequests.length > 0) this.#takeGet()?.empty()
       return false
     }
     if (consumer) return this.#offer(cursor, consumer, nowMs)
     const mayKill = !this.#removals.hasTooManyRefused
     if (mayKill && this.#isOverLimit(rules)) return this.#dropOverflow(rules, cursor, nowMs)
     this.#arrivals = undefined
-    if (this.getRequests.length > 0) return this.#offer(cursor, undefined, nowMs)
+    if (this.getRequests.length > 0) return this.#offerToGet(cursor, rules, nowMs)
     return mayKill && this.#expire(rules, nowMs)
   }
 
@@ -284,6 +293,29 @@ export class Dispatcher {
 
   #isOverLimit({ bytesMax, countMax, overflow }: QueueRules): boolean {
     return overflow === 'dropOldest' && (this.readyCount > countMax || this.readyBytes > bytesMax)
+  }
+
+  #offerToGet(first: QueueCursor, rules: QueueRules, nowMs: number): boolean {
+    const accepts = this.getRequests[0]?.accepts
+    if (!accepts) return this.#offer(first, undefined, nowMs)
+    this.#selection ??= new Selection(this.consumers)
+    this.#getReceiver ??= {
+      priority: 0,
+      credit: 1,
+      accepts,
+      deliver: (message, delivery) => this.#takeGet()?.deliver(message, delivery),
+      cancelled: () => undefined,
+    }
+    const cursor = this.#nextCursor(rules, this.#getReceiver)
+    if (cursor) return this.#offer(cursor, this.#getReceiver, nowMs)
+    this.#takeGet()?.empty()
+    return true
+  }
+
+  #takeGet(): GetRequest | undefined {
+    if (this.#getReceiver) this.#selection?.consumerChanged(this.#getReceiver)
+    this.#getReceiver = undefined
+    return this.getRequests.shift()
   }
 
   /** Offers the cursor's next message. @param consumer undefined: the first waiting single-message request */

@@ -66,6 +66,7 @@ export class Dispatchers {
         readyQueues.wake(queue)
       },
       whenDrained: (callback) => dispatcher.whenDrained(receiver, callback),
+      rescan: () => dispatcher.rescan(receiver),
       cancel: () => {
         if (queue.isDeleted || scope.isClosed || !dispatcher.remove(receiver)) return
         this.#markUsed(dispatcher)

@@ -37,7 +37,7 @@ export interface Receiver {
    * own rules for these. Messages beyond that limit always go to `QueueOwner.deadLetter`.
    */
   readonly jmsDefaults?: Pick<QueueRules, 'returnsMax'> | undefined
-  /** The consumer's selector, a pure function. Messages that it rejects stay ready for other consumers. */
+  /** The consumer's selector. Messages that it rejects stay ready for others. Call `rescan` if it gets wider. */
   readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**
    * Returns the hash of the message group, whose messages all go to one consumer. 0: no group. Negative: the group's
@@ -60,10 +60,12 @@ export interface Subscription {
    * published. That may not happen while it has no credit. A later call replaces the callback.
    */
   whenDrained?(callback: () => void): void
+  /** Offers the receiver the ready messages that it has rejected once more. */
+  rescan?(): void
   cancel(): void
 }
 
 /** A request for a single message, like AMQP's basic.get. Exactly one method is called, never within `getOne`. */
-export interface GetRequest extends Pick<Receiver, 'deliver'> {
+export interface GetRequest extends Pick<Receiver, 'accepts' | 'deliver'> {
   empty(): void
 }

@@ -2,7 +2,7 @@
 
 import { AccessDenied, Caller } from '../../../access/caller.ts'
 import { type LoginParts, VhostLogin } from '../../../access/vhost-login.ts'
-import type { LoginProof } from '../../../auth/login.ts'
+import { certifiedNameOf, type LoginProof } from '../../../auth/login.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
@@ -12,6 +12,12 @@ import { HostError } from '../model/types/vhost-error.ts'
 const LOADING_POLL_MS = 20
 /** Loading the queues is retried after a failure. A waiting client gets the error after this time. */
 const LOAD_FAILURE_MS_MAX = 5000
+
+/** Returns the proof of a client that sends no credentials, if `certificateUser` makes its certificate a user. */
+export function certifiedProofOf({ accounts }: LoginParts, { tls }: PeerConnection): LoginProof | undefined {
+  const user = certifiedNameOf(accounts, tls)
+  return user === undefined ? undefined : { user, isCertified: true }
+}
 
 /**
  * Logs a client in, and audits a refusal.
@@ -24,7 +30,7 @@ export async function logInPeer(
   proof: LoginProof,
   request: string,
 ): Promise<VhostLogin | undefined> {
-  const source = { address: peer.address, ip: peer.remote.host }
+  const source = { address: peer.address, ip: peer.remote.host, isTls: peer.tls !== undefined }
   try {
     return await VhostLogin.open({ access, accounts, isWanted: () => !peer.isClosed }, source, proof)
   } catch (error) {

@@ -4,7 +4,7 @@ import { isBusy, messageOf } from '../../../base/errors.ts'
 import type { Connection } from '../../../base/host.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
-import { checkVhostAccess, logInPeer, whenServing } from '../connections/vhost-access.ts'
+import { certifiedProofOf, checkVhostAccess, logInPeer, whenServing } from '../connections/vhost-access.ts'
 import { amqpModel } from '../model/amqp-model.ts'
 import { DEFAULT_VHOST } from '../model/types/definitions.ts'
 import { JmsClient } from './client/jms-client.ts'
@@ -121,7 +121,9 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     const login = await logInPeer(
       this.parts,
       this,
-      this.parts.accounts.hasOnlyGuest ? ANONYMOUS : (proof ?? ANONYMOUS),
+      this.parts.accounts.hasOnlyGuest
+        ? ANONYMOUS
+        : (proof ?? certifiedProofOf(this.parts, this) ?? ANONYMOUS),
       'connect',
     )
     if (!login)

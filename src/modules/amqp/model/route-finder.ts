@@ -1,3 +1,4 @@
+import type { VhostLogin } from '../../../access/vhost-login.ts'
 import { clearList } from '../../../base/clear-list.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
@@ -35,6 +36,7 @@ export class RouteFinder implements Route, RoutingPass {
   readonly claims: ExchangeDefinition[] = []
   message = NO_MESSAGE
   hasPublisher = false
+  login: VhostLogin | undefined
   wasPermitted = false
   isDelayed = false
   isAtomic = false
@@ -139,6 +141,7 @@ export class RouteFinder implements Route, RoutingPass {
     clearList(this.claims)
     clearList(this.#pendingExchanges)
     this.message = NO_MESSAGE
+    this.login = undefined
     this.outcome = 0
     this.forgetDecoded()
   }

@@ -56,8 +56,10 @@ export class VhostPublisher {
   }
 
   /** Finds a message's destinations for `storeAll`. As in RabbitMQ, later binding changes do not affect them. */
-  route(message: QueueMessage): RouteFinder {
-    const route = new RouteFinder(this.#state).find(this.#exchangeFor(message.exchange), message, 'publisher')
+  route(message: QueueMessage, { login }: Pick<Actor, 'login'> = {}): RouteFinder {
+    const route = new RouteFinder(this.#state)
+    route.login = login
+    route.find(this.#exchangeFor(message.exchange), message, 'publisher')
     route.isAtomic = true
     return route
   }
@@ -203,6 +205,7 @@ export class VhostPublisher {
     isWhole = false,
   ): number {
     const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
+    finder.login = actor.login
     try {
       this.#checkRoute(finder.find(exchange, message, sender, accepts), actor)
       const outcome = isWhole ? this.#storeAtomically(finder) : this.storeChecked(finder)

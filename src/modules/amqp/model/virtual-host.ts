@@ -1,3 +1,4 @@
+import { ReadFilter } from './access/read-filter.ts'
 import type { VhostConnection } from './types/clients.ts'
 import type { VhostSettings } from './types/definitions.ts'
 import { HostError } from './types/vhost-error.ts'
@@ -54,5 +55,9 @@ export class VirtualHost {
   disconnect(connection: VhostConnection): Promise<void> | undefined {
     this.#connections.delete(connection)
     return this.queues.deleteOwned(connection)
+  }
+
+  newReadFilter(): ReadFilter {
+    return new ReadFilter(this.state.parts, this.name)
   }
 }

@@ -39,7 +39,12 @@ export class QueueMover {
    * `QueueEngine.whenStored` afterwards.
    * @throws MqError topicNotExist, invalidParameter; the error of `RecordWriter.check` for the first message
    */
-  async move(queue: Queue, topicName: string, countMax = COUNT_MAX): Promise<MoveResult> {
+  async move(
+    queue: Queue,
+    topicName: string,
+    countMax = COUNT_MAX,
+    accepts?: GetRequest['accepts'],
+  ): Promise<MoveResult> {
     const { engine, scope, topics } = this.#access.parts
     const [topic, title] = [
       this.#access.destination(topicName),
@@ -52,21 +57,29 @@ export class QueueMover {
     if (declarationOf(queue.shape).type === 'stream')
       throw invalidRequest(`${title} is a stream, whose messages cannot be removed`)
     const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)
-    const { demands, error, moved } = await this.#moveBatch(queue, topic, count)
+    const { demands, error, moved } = await this.#moveBatch(queue, topic, count, accepts)
     if ((await Promise.all(demands.values())).includes(false))
       throw new MqError('notWritable', `the messages moved to ${topicName} lack its required copies or sync`)
     if (error instanceof MqError && error.kind === 'busy') await scope.sleep(BUSY_PAUSE_MS)
     else if (error && moved === 0) throw error
+    else if (accepts && count > 0 && moved === 0)
+      throw new MqError('noPermission', `a Deny withholds the remaining messages of ${title} from this user`)
     const { ready, unacked } = engine.statusOf(queue)
     return { moved, ready, unacked }
   }
 
-  async #moveBatch(queue: Queue, topic: Destination, count: number): Promise<BatchProgress> {
+  async #moveBatch(
+    queue: Queue,
+    topic: Destination,
+    count: number,
+    accepts: GetRequest['accepts'],
+  ): Promise<BatchProgress> {
     const { parts, writer } = this.#access
     const result: BatchProgress = { moved: 0, demands: new Map(), error: undefined }
     let [left, isLate] = [count, false]
     const taken = new Promise<void>((resolve) => {
       const taker: GetRequest = {
+        accepts,
         deliver: (stored, delivery) => {
           try {
             // After a failure, the remaining get requests would receive the same message again, so skip them.

@@ -1,13 +1,22 @@
+import type { VhostLogin } from '../../../access/vhost-login.ts'
 import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import type { UpgradeFeature } from '../../../broker/admin/upgrade-feature.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import { JournaledMap } from '../../../broker/queues/journaled-map.ts'
 import type { TimerFeature } from '../../../broker/send/timer/timer-state.ts'
+import type { UpgradeRequest } from '../../../protocol/body/upgrade-obstacles.ts'
 import { amqpModel } from '../../amqp/model/amqp-model.ts'
 import type { Actor } from '../../amqp/model/types/clients.ts'
 import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../../amqp/model/types/definitions.ts'
 import { DEMAND_SHIFT } from '../../amqp/model/types/outcome.ts'
-import type { Jobs, Route, Savepoint, VhostExtension } from '../../amqp/model/types/vhost-extension.ts'
+import type {
+  DenialTest,
+  Jobs,
+  Route,
+  Savepoint,
+  VhostExtension,
+} from '../../amqp/model/types/vhost-extension.ts'
 import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
 import { DelayedMessages, delayMsOf } from './feeds/delayed-messages.ts'
 import { Feeds } from './feeds/feeds.ts'
@@ -15,6 +24,7 @@ import { ScheduledJobs } from './feeds/scheduled-jobs.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
 import { QueueMover } from './queue-mover.ts'
+import { BridgeRights } from './rights/bridge-rights.ts'
 import { SessionBridge } from './sessions/session-bridge.ts'
 import { TopicStreams } from './streams/topic-streams.ts'
 import { TopicAccess } from './topics/topic-access.ts'
@@ -24,8 +34,9 @@ import type { Destination, OutboxReceipt, RemotePosition } from './types/other-g
 import { vhostSpaceHolders } from './vhost-space-holders.ts'
 
 /** Passes messages between virtual hosts, MQTT sessions and log topics (src/modules/bridge/README.md). */
-export class TopicBridge implements VhostExtension, TimerFeature {
+export class TopicBridge implements VhostExtension, TimerFeature, UpgradeFeature {
   readonly access: TopicAccess
+  readonly rights: BridgeRights
   readonly topicFeeds: TopicFeeds
   /** How far each topic was read at other groups. It is kept here, as the journal loads before `OtherGroups`. */
   readonly remotePositions: JournaledMap<RemotePosition>
@@ -54,11 +65,12 @@ export class TopicBridge implements VhostExtension, TimerFeature {
     const feeds = new Feeds(access)
     const topicFeeds = new TopicFeeds(access, feeds)
     this.access = access
+    this.rights = new BridgeRights(broker, access)
     this.topicFeeds = topicFeeds
     this.remotePositions = new JournaledMap(parts.engine, DefinitionKind.REMOTE_POSITION)
     this.receipts = new JournaledMap(parts.engine, DefinitionKind.RECEIPT)
-    this.exchange = new TopicExchange(access, topicFeeds)
-    this.sessions = new SessionBridge(access, topicFeeds, this.exchange)
+    this.exchange = new TopicExchange(access, topicFeeds, this.rights)
+    this.sessions = new SessionBridge(access, topicFeeds, this.exchange, this.rights)
     topicFeeds.consumers.push(this.exchange, this.sessions)
     this.streams = new TopicStreams(access)
     this.delays = new DelayedMessages(access, feeds)
@@ -82,6 +94,7 @@ export class TopicBridge implements VhostExtension, TimerFeature {
   claim(route: Route, { name, type }: ExchangeDefinition): 'also' | 'instead' | undefined {
     if (type === DELAYED_TYPE) return delayMsOf(route.headers) > 0 ? 'instead' : undefined
     if (!isTopicExchange(route.host, name)) return undefined
+    this.exchange.countMissingGrant(route)
     return this.exchange.topicFor(route) || this.sessions.hasPermittedSubscriber(route.message)
       ? 'also'
       : undefined
@@ -140,6 +153,26 @@ export class TopicBridge implements VhostExtension, TimerFeature {
 
   hasTopic(name: string): boolean {
     return this.access.destination(name) !== undefined
+  }
+
+  bypassesTopic(login: VhostLogin, topic: string, action: 'Pub' | 'Sub'): boolean {
+    return this.rights.bypasses(login, topic, action)
+  }
+
+  denialTestFor(login: VhostLogin, action: 'read' | 'write'): DenialTest | undefined {
+    return this.rights.denialTestFor(login, action)
+  }
+
+  toolInfo(): [string, string][] {
+    return this.rights.toolInfo()
+  }
+
+  async upgradeEffects(upgrade: UpgradeRequest): Promise<Record<string, string>> {
+    return this.rights.upgradeEffects(upgrade)
+  }
+
+  beforeUpgrade(upgrade: UpgradeRequest): Promise<void> {
+    return this.rights.beforeUpgrade(upgrade)
   }
 
   jobsOf(host: string): Jobs {

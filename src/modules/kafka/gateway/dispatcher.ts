@@ -53,7 +53,7 @@ export class Dispatcher implements RequestSink {
       this.#refuseVersion(connection, handler, version, correlationId)
       return
     }
-    if (!connection.caller.hasRequiredLogin(handler)) {
+    if (!connection.hasRequiredLogin(handler)) {
       connection.destroy()
       return
     }
@@ -71,7 +71,7 @@ export class Dispatcher implements RequestSink {
 
   dispatchHead(connection: KafkaConnection, head: ProduceHead): PartSink | undefined {
     const handler = this.#handlers.get(PRODUCE_FORMAT.key)
-    if (handler?.handleParts && connection.caller.hasRequiredLogin(handler))
+    if (handler?.handleParts && connection.hasRequiredLogin(handler))
       return handler.handleParts(head.request, new RunningCall(this.#parts, connection, handler, head))
     connection.destroy()
     return undefined

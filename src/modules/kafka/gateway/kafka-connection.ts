@@ -1,6 +1,7 @@
 import type { AccessControl } from '../../../access/access-control.ts'
 import { Caller } from '../../../access/caller.ts'
-import type { Principal } from '../../../auth/authority.ts'
+import type { Operation } from '../../../access/operation.ts'
+import type { Principal } from '../../../auth/principal.ts'
 import { unpooledCopy } from '../../../base/own-memory.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
@@ -47,6 +48,8 @@ export class KafkaConnection extends PeerConnection {
   fetchesAs: string | undefined
   /** Whether the client uses `kafkaDirectPort`, and so gets the brokers' internal, not advertised, addresses. */
   isDirect = false
+  /** Called before a request that needs a login, if the client has not used SASL. */
+  onMissingLogin: (() => void) | undefined
   readonly requests: RequestSplitter
   readonly #link: PeerLink
   readonly #sink: RequestSink
@@ -76,6 +79,12 @@ export class KafkaConnection extends PeerConnection {
     this.requests = new RequestSplitter(this.input)
     onOpened(this)
     this.start()
+  }
+
+  /** Whether the client is logged in as a request requires. Logs a refusal. */
+  hasRequiredLogin(operation: Operation<never>): boolean {
+    if (this.caller.user === undefined && operation.permissions !== 'none') this.onMissingLogin?.()
+    return this.caller.hasRequiredLogin(operation)
   }
 
   /** Reserves the next position in the response order. It must be passed to `send`. */

@@ -65,6 +65,7 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, SettingEffect> = new Map(
     'segment.jitter.ms': NO_EFFECT_SHARED_LOG,
     'segment.ms': ENFORCED,
     'ternmq.key.index': ENFORCED,
+    'ternmq.protected.name': ENFORCED,
     'ternmq.retention.by.record.time': ENFORCED,
     'ternmq.whole.batches': ENFORCED,
     'unclean.leader.election.enable': noEffect('only an operator promotes a replica that may lack records'),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Principal } from '../../../auth/authority.ts'
+import type { Principal } from '../../../auth/principal.ts'
 import { RELEASE_0_2 } from '../../../base/release.ts'
 import { idOf } from '../../../broker/tables/metadata/topic-ids.ts'
 import { batchOf } from '../test-kit/test-batches.ts'

@@ -1,3 +1,4 @@
+import { nameOfLoginKey } from '../../../auth/identity.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
@@ -52,7 +53,10 @@ export class ConnectedClient extends SessionSender<ClientParts> implements Sessi
     pipeline.outcome = isRepeated ? (setup.bridge?.onDuplicate(message.key, this) ?? 0) : 0
     if (isRepeated) return 'accepted'
     const hasManyIds = qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS
-    if (hasManyIds && !hasMemory('sessions', PACKET_ID_BYTES, { user: this.user, isTransient: true }))
+    if (
+      hasManyIds &&
+      !hasMemory('sessions', PACKET_ID_BYTES, { user: nameOfLoginKey(this.user), isTransient: true })
+    )
       return pipeline.refuse('overLimit', this)
     if (pipeline.mustWait(this.clientId))
       throw new MqError('busy', 'too many messages are being routed. Try again')

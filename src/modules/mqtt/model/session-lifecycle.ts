@@ -1,3 +1,4 @@
+import { nameOfLoginKey } from '../../../auth/identity.ts'
 import { MqError } from '../../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import { type ClientParts, ConnectedClient } from './connected-client.ts'
@@ -93,7 +94,7 @@ export class SessionLifecycle {
       throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
     this.#checkMemory(request, session !== undefined)
     if (!session) this.#checkSessionLimit(expirySeconds > 0)
-    else if (!permit.mayResume(session.user))
+    else if (!permit.mayResume(nameOfLoginKey(session.user)))
       throw new MqError('noPermission', `the session ${clientId} belongs to another user`)
   }
 
@@ -102,7 +103,7 @@ export class SessionLifecycle {
     const isStoring = !isKnown && expirySeconds > 0
     if (!will && !isStoring) return
     const bytes = SESSION_BYTES + clientId.length + (will?.message.wholeBytes ?? 0)
-    const requester = { user, isTransient: !isStoring }
+    const requester = { user: nameOfLoginKey(user), isTransient: !isStoring }
     if (!this.#parts.hasMemory('sessions', bytes, requester, isKnown ? RETURNING_CLIENT_MEMORY_FACTOR : 1))
       throw new MqError(
         'outOfMemory',

@@ -1,3 +1,4 @@
+import { nameOfLoginKey } from '../../../auth/identity.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { ConnectedClient } from './connected-client.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
@@ -29,7 +30,7 @@ export class SessionReports {
     if (!session) return undefined
     return {
       clientId,
-      user: session.user,
+      user: nameOfLoginKey(session.user),
       link: client?.link.facts(),
       sinceMs: session.sinceMs + engine.state.shiftMs,
       expirySeconds: session.expirySeconds,

@@ -166,6 +166,8 @@ describe('Sessions', () => {
     const levels: string[] = []
     test.sessions.bridge = {
       mappings: [],
+      bypasses: () => false,
+      deniableTopicOf: () => undefined,
       topicNamedBy: () => undefined,
       topicFor: () => undefined,
       prepareFilters: () => undefined,

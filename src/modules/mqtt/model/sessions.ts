@@ -13,6 +13,7 @@ import { SessionLifecycle } from './session-lifecycle.ts'
 import { SessionReports } from './session-reports.ts'
 import { type BaseParts, QUEUE_NAMESPACES, type SessionSetup } from './state/parts.ts'
 import { RetainedTable } from './state/retained-table.ts'
+import type { Session } from './state/session.ts'
 import { SessionTable } from './state/session-table.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { ConnectRequest, PublishResult, SessionClient, SessionLink } from './types/client.ts'
@@ -168,6 +169,16 @@ export class Sessions implements BrokerFeature, SessionSetup {
   /** Whether an MQTT topic name has a subscriber. @param isLiteral skips filters that begin with a wildcard */
   hasMatch(name: string, isLiteral: boolean): boolean {
     return this.#parts.table.filters.hasMatch(name, isLiteral)
+  }
+
+  /** Yields the sessions whose permits pass a test. Each user is tested once. */
+  *withPermit(test: (permit: SessionPermit) => boolean): Iterable<Session> {
+    const byUser = new Map<string, boolean>()
+    for (const session of this.#parts.table.all()) {
+      if (!byUser.has(session.user))
+        byUser.set(session.user, test(session.permit(this.#parts.setup.permitOf)))
+      if (byUser.get(session.user)) yield session
+    }
   }
 
   /** Whether any subscriber of a topic name has a permit that passes `accepts`. */

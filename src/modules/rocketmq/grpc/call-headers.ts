@@ -12,6 +12,7 @@ export const Header = {
   'x-mq-client-version': 6,
   'x-mq-date-time': 7,
   authorization: 8,
+  'x-mq-session-token': 9,
 } as const
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' }

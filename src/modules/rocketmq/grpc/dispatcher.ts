@@ -113,10 +113,23 @@ export class Dispatcher implements TelemetryOwner {
       caller = new GrpcCaller(this.#parts.access, connection)
       refusal = error
     }
+    const { loggingIn } = caller
     if (service) {
-      const call = new StreamCall(connection, stream, caller, service)
+      const call = new StreamCall(
+        connection,
+        stream,
+        caller,
+        loggingIn ? afterLogin(loggingIn, service) : service,
+      )
       if (refusal) call.refuseUnread(refusal)
-    } else this.#beginTelemetry(new TelemetryStream(connection, stream, caller, this), refusal)
+      return
+    }
+    const telemetry = new TelemetryStream(connection, stream, caller, this)
+    const begin = (error: unknown): void => {
+      if (!stream.isClosed) this.#beginTelemetry(telemetry, error)
+    }
+    if (loggingIn) loggingIn.then(begin, begin)
+    else this.#beginTelemetry(telemetry, refusal)
   }
 
   #beginTelemetry(stream: TelemetryStream, refusal: unknown): void {
@@ -130,6 +143,7 @@ export class Dispatcher implements TelemetryOwner {
 
   async #handleCommand(stream: TelemetryStream, body: Buffer): Promise<void> {
     const { sessions } = this.#parts
+    if (stream.caller.loggingIn) await stream.caller.loggingIn
     const command = decode(TelemetryCommand, body)
     if (!stream.caller.isUnchanged) {
       // The user's account has changed. End the stream, so that the client opens a newly signed one.
@@ -230,4 +244,18 @@ function checkSize(bytes: number, bodyBytesMax: number): void {
     Code.MESSAGE_BODY_TOO_LARGE,
     `the request has ${bytes} bytes, more than maxMessageSize ${bodyBytesMax}`,
   )
+}
+
+/** Returns a service that handles a request only after its caller's token has been checked. */
+function afterLogin(login: Promise<void>, service: MethodService): MethodService {
+  return {
+    ...service,
+    serve(call, request) {
+      const copy = Buffer.from(request)
+      login.then(
+        () => service.serve(call, copy),
+        (error: unknown) => call.refuse(error),
+      )
+    },
+  }
 }

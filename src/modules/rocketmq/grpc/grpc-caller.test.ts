@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { Principal } from '../../../auth/authority.ts'
+import type { Principal } from '../../../auth/principal.ts'
 import { GrpcStatus } from './status.ts'
 import { signedBy } from './test-kit/test-client.ts'
 import { assertStatus, message, receiveRequest, TestGrpc } from './test-kit/test-grpc.ts'

@@ -46,10 +46,11 @@ export class GrpcConnection extends Http2Connection {
     const clientId = headers[Header['x-mq-client-id']] ?? ''
     const authorization = authority ? (headers[Header.authorization] ?? '') : ''
     const dateTime = authority ? (headers[Header['x-mq-date-time']] ?? '') : ''
+    const token = authority ? (headers[Header['x-mq-session-token']] ?? '') : ''
     const last = this.#lastCaller
     const isSame =
       last?.caller.clientId === clientId && last.authorization === authorization && last.dateTime === dateTime
-    if (isSame && last.caller.isUnchanged) return last.caller
+    if (isSame && last.token === token && last.caller.isUnchanged) return last.caller
     if (clientId === '') throw new Refusal(Code.CLIENT_ID_REQUIRED, 'the header x-mq-client-id is missing')
     checkClientId(clientId)
     const caller = new GrpcCaller(access, this, {
@@ -57,8 +58,8 @@ export class GrpcConnection extends Http2Connection {
       language: labelOf(headers[Header['x-mq-language']]),
       version: labelOf(headers[Header['x-mq-client-version']]),
     })
-    if (authority) caller.authenticate(authority, { authorization, dateTime })
-    this.#lastCaller = { authorization, dateTime, caller }
+    if (authority) caller.authenticate(authority, { authorization, dateTime, token }, this.tls)
+    this.#lastCaller = caller.loggingIn ? undefined : { authorization, dateTime, token, caller }
     return caller
   }
 

@@ -1,10 +1,10 @@
+import { senderOf } from '../../../auth/request-sender.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Endpoint, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { NameServer } from '../../../nameserver/name-server.ts'
 import { NAMESRV_WAITING_TEXT } from '../../../protocol/catalogue/status.ts'
 import type { HandlersByCode } from '../../../protocol/frame/request.ts'
-import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { RemotingServer } from '../../../remoting/remoting-server.ts'
 import type { Guard, RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
@@ -102,10 +102,7 @@ export class NamesrvGateway {
 function withCatalogueGate(next: Guard, { guard, host, users }: NamesrvGatewayParts): Guard {
   return {
     check(connection, header, bodyAt, bodyEnd) {
-      if (
-        !users?.isWaiting ||
-        guard.access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner
-      )
+      if (!users?.isWaiting || senderOf(guard.access.authority, header, {})?.isInner)
         return next.check(connection, header, bodyAt, bodyEnd)
       // Close the connection, because RocketMQ's clients switch NameServers only when they lose it.
       host.clock.after(0, () => connection.end())

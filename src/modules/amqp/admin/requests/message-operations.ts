@@ -42,6 +42,7 @@ export const messageOperations: VhostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBL
     for (const { isRedelivered, message: stored } of found) {
       // Check the size again: a decompressed body is larger than the queue engine has counted.
       if (bytes > PAGE_BYTES_MAX) break
+      if (permit.readable?.(stored) === false) continue
       const message = adminRequest.amqp.vhosts.formats.toDefaultFormat(stored)
       bytes += message.bodyBytes
       items.push({

@@ -1,5 +1,6 @@
-import { type Verdict, verdictOfEntry } from '../../../../auth/authority.ts'
+import { resumeLogin } from '../../../../auth/authority.ts'
 import type { Action } from '../../../../auth/policy.ts'
+import { type Verdict, verdictOfEntry } from '../../../../auth/principal.ts'
 import { isInVhost } from '../../../../auth/resource.ts'
 import { entryInVhost, type VhostOperation } from '../../../../auth/vhost-policies.ts'
 import { MqError } from '../../../../base/errors.ts'
@@ -17,19 +18,20 @@ const OPERATIONS: Readonly<Partial<Record<Action, VhostOperation>>> = {
 /** Decides about a queue or an exchange, as `VhostPermit` does for a client. */
 export function vhostVerdict(
   { management: { hostAccounts: accounts } }: AdminParts,
-  { action, ip, resource: { name: subject, type }, username }: PermissionTest,
+  { action, ip, resource: { name: subject, type }, loginKey }: PermissionTest,
 ): Verdict | undefined {
   if (!isInVhost(type)) return undefined
   const operation = OPERATIONS[action]
   if (!operation)
     throw new MqError('invalidParameter', 'queues and exchanges have the actions Pub, Sub, Create and Delete')
-  const user = accounts.principal(username)
+  const user = resumeLogin(accounts, loginKey)
+  const username = user?.name ?? loginKey
   const refusal = user ? accounts.refusalOf(user, ip) : `there is no user ${username.slice(0, 100)}`
   if (!user || refusal !== undefined) return { isAllowed: false, reason: refusal ?? '' }
   const [vhost, name] = queueOfSubject(subject)
   const resource = { kind: type === 'Queue' ? 'queue' : 'exchange', vhost, name } as const
   const found = user.policies && entryInVhost(user.policies, [action], resource, ip)
-  if (found) return verdictOfEntry(username, found)
+  if (found) return verdictOfEntry(user, found)
   const rights = accounts.rightsOf(user)
   const isSend = type === 'Queue' && action === 'Pub'
   if (isSend && rights.may('write', { kind: 'exchange', vhost, name: DEFAULT_EXCHANGE }, ip))

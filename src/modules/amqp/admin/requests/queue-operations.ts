@@ -102,7 +102,12 @@ export const queueOperations: VhostOperations<RequestName> = {
     const countMax = readCount(request, 'max')
     const { extension } = adminRequest.amqp.vhosts
     if (!extension) throw new MqError('notSupported', 'this broker cannot move messages to topics')
-    return extension.mover.move(host.queues.get(name, adminRequest.queueUser), topic, countMax)
+    return extension.mover.move(
+      host.queues.get(name, adminRequest.queueUser),
+      topic,
+      countMax,
+      permit.readable,
+    )
   },
 
   TERN_PURGE_QUEUE(request, adminRequest) {

@@ -66,7 +66,8 @@ export class Channel extends ChannelOutput {
     this.hasPublished = true
     try {
       this.#checkPublish(message)
-      if (transaction) transaction.add(session.host.publisher.route(message.copy()), publication.isMandatory)
+      if (transaction)
+        transaction.add(session.host.publisher.route(message.copy(), session), publication.isMandatory)
       else this.afterPublish(publication, session.host.publisher.publish(message, session))
     } finally {
       message.setHead(head, headAt, headEnd)

@@ -79,7 +79,12 @@ export class Consumer implements Receiver, DeliveryHolder {
     return credit > 0 && owner.output.session.window.isOpen ? credit : 0
   }
 
+  get accepts(): Receiver['accepts'] {
+    return this.#owner.output.session.permit.selectorFor(this.queue)
+  }
+
   deliver(message: QueueMessage, delivery: Delivery): void {
+    if (this.#owner.output.session.permit.discards(this.queue, message, delivery)) return
     if (this.#needsAck) this.#unackedCount++
     this.#owner.deliver(this.#tag, message, delivery, this.#needsAck ? this : undefined)
   }

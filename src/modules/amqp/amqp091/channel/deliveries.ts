@@ -124,6 +124,7 @@ export class Deliveries implements ConsumerOwner {
       ? { queue, ownTimeoutMs: undefined, settled: (): void => window.countUnacked(-1) }
       : undefined
     queues.take(queue, {
+      accepts: output.session.permit.readable,
       deliver: (message, delivery) => {
         output.send('basic.get-ok', {
           deliveryTag: ++this.#lastTag,

@@ -67,7 +67,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     this.#amqp10 = amqp10
     this.#socket = link.connection
     this.#frames.expectsProtocolHeader = true
-    this.#frames.bytesMax = FIRST_FRAME_BYTES_MAX
+    this.#frames.bytesMax = FIRST_FRAME_BYTES_MAX + (parts.accounts.tokens?.loginBytes ?? 0)
     this.start()
   }
 

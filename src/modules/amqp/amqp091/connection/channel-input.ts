@@ -115,8 +115,10 @@ export class ChannelInput {
       // Skip the timeouts while the channel is blocked, because an acknowledgement may be in the backlog.
       if (!this.#isBlocked) consuming.checkTimeouts()
       if (isUserChanged)
-        for (const { queue } of consuming.consumers.values())
+        for (const { queue, subscription } of consuming.consumers.values()) {
           this.#owner.permit.require('read', 'queue', queue.name)
+          subscription.rescan?.()
+        }
     } catch (error) {
       this.#fail(error, error instanceof VhostDenial ? CONSUME : 0)
     }

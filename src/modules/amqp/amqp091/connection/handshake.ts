@@ -54,7 +54,10 @@ export class Handshake implements NegotiatedOptions {
     const { broker, settings } = parts
     this.#parts = parts
     this.#peer = peer
-    this.#certificateUser = tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'] ?? ''
+    this.#certificateUser =
+      tls?.[
+        parts.accounts.certifiedPart ?? (settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject')
+      ] ?? ''
     this.isTls = tls !== undefined
     this.channelsMax = peer.isFromGroup ? 0xffff : settings.amqpChannelsMax
     if (peer.isFromGroup) return

@@ -1,6 +1,5 @@
 import type { Caller } from '../../../../access/caller.ts'
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
-import type { Principal } from '../../../../auth/authority.ts'
 import { outOfMemoryText } from '../../../../base/heap-budget.ts'
 import type { ContentMemory } from '../../connections/content-memory.ts'
 import { VhostPermit } from '../../model/access/vhost-permit.ts'
@@ -46,8 +45,6 @@ export class OpenSession implements InputOwner, VhostConnection {
   #backlogBytes = 0
   #blockedCount = 0
   #isEnded = false
-  /** The user at the last check of consumer permissions. A change triggers another check. */
-  #user: Principal | undefined
 
   /** Connects to the virtual host. @throws HostError */
   constructor(parts: AmqpParts, peer: SessionPeer, terms: Handshake, login: VhostLogin, host: string) {
@@ -120,19 +117,21 @@ export class OpenSession implements InputOwner, VhostConnection {
   }
 
   tick(): void {
-    const user = this.parts.accounts.principal(this.permit.login.name)
+    const isChanged = this.permit.takeChange()
     this.checkLogin()
-    for (const input of this.inputs.values()) input.tick(user !== this.#user)
-    this.#user = user
+    for (const input of this.inputs.values()) input.tick(isChanged)
   }
 
-  /** Handles `connection.update-secret`. As in RabbitMQ, a wrong password leaves the current login valid. */
+  /**
+   * Handles `connection.update-secret`. As in RabbitMQ, a wrong password leaves the current login valid, and a bad
+   * token closes the connection. @throws AmqpError
+   */
   async updateSecret(password: string): Promise<void> {
-    const login = await this.terms.logIn(
-      { user: this.permit.login.name, password },
-      'connection.update-secret',
-    )
-    if (login) this.permit = new VhostPermit(login, this.host)
+    const { name, user } = this.permit.login
+    const login = await this.terms.logIn({ user: name, password }, 'connection.update-secret')
+    if (login?.name === name) this.permit.login = login
+    else if (login || user?.token)
+      throw new AmqpError('NOT_ALLOWED', 'the new secret must be a valid token of the same user')
     this.peer.send('connection.update-secret-ok')
   }
 
@@ -188,6 +187,10 @@ export class OpenSession implements InputOwner, VhostConnection {
 
   forceClose(reason: string): void {
     this.fail(new AmqpError('CONNECTION_FORCED', reason), 0)
+  }
+
+  get login(): VhostLogin {
+    return this.permit.login
   }
 
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void {

@@ -1,9 +1,11 @@
 import { AccessDenied } from '../../../../access/caller.ts'
 import { VhostLogin } from '../../../../access/vhost-login.ts'
+import { bearerTokenOf, type LoginProof } from '../../../../auth/login.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../../../base/http-server.ts'
 import { waitUntil } from '../../../../base/wait-until.ts'
 import type { HttpConnection } from '../../../../transport/http-connection.ts'
+import { certifiedProofOf } from '../../connections/vhost-access.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import { findRoute, type Match } from './router.ts'
 import { type ApiParts, ApiRequest } from './routes/api-request.ts'
@@ -49,18 +51,29 @@ async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConn
   // Refuse browsers, which also add a stored password to cross-site requests.
   if (request.header('origin') !== undefined)
     throw new ApiError(403, 'forbidden', 'web pages cannot use this API')
-  const [, encoded] = /^Basic +(\S+)$/i.exec(request.header('authorization') ?? '') ?? []
-  if (!encoded) throw new ApiError(401, 'not_authorized', 'send a user and a password with HTTP Basic')
-  const [user = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
-  const source = { address: connection.address, ip: connection.remote.host }
+  const proof = proofOf(parts, request, connection)
+  if (!proof) throw new ApiError(401, 'not_authorized', 'send a user and a password with HTTP Basic')
+  const source = {
+    address: connection.address,
+    ip: connection.remote.host,
+    isTls: connection.tls !== undefined,
+  }
   try {
-    return await VhostLogin.open({ ...parts, isWanted: () => !connection.isClosed }, source, {
-      user,
-      password: password.join(':'),
-    })
+    return await VhostLogin.open({ ...parts, isWanted: () => !connection.isClosed }, source, proof)
   } catch (error) {
     throw error instanceof AccessDenied ? new ApiError(401, 'not_authorized', error.message) : error
   }
+}
+
+function proofOf(parts: ApiParts, request: HttpRequest, connection: HttpConnection): LoginProof | undefined {
+  const header = request.header('authorization')
+  if (header === undefined) return certifiedProofOf(parts, connection)
+  const token = bearerTokenOf(header)
+  if (token !== undefined) return { user: '', password: token }
+  const [, encoded] = /^Basic +(\S+)$/i.exec(header) ?? []
+  if (!encoded) return undefined
+  const [user = '', ...password] = Buffer.from(encoded, 'base64').toString().split(':')
+  return { user, password: password.join(':') }
 }
 
 async function run(call: ApiRequest, { isChange, route }: Match): Promise<HttpResponse> {

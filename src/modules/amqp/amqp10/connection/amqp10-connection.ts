@@ -36,13 +36,15 @@ export class Amqp10Connection extends JmsConnection<ReplyToken> {
   constructor(link: PeerLink, parts: JmsParts, settings: Amqp10Settings) {
     super(link, parts)
     this.#settings = settings
-    this.splitter.bytesMax = FIRST_FRAME_BYTES_MAX
+    this.splitter.bytesMax = FIRST_FRAME_BYTES_MAX + (parts.accounts.tokens?.loginBytes ?? 0)
     // Mute the handshake for a forwarded client, because the first broker group has already replied to it.
     this.#wire.isMuted = this.isFromGroup
     this.#state = new Handshake({
       wire: this.#wire,
       certificateUser: () =>
-        this.socket.tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'],
+        this.socket.tls?.[
+          parts.accounts.certifiedPart ?? (settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject')
+        ],
       logIn: (proof) => this.logIn(proof),
       open: (login, opening, handshake) => this.#open(login, opening, handshake),
     })

@@ -65,8 +65,9 @@ export class Destinations {
   admitTopicOf({ exchange, key }: ExchangeAndKey, action: 'Pub' | 'Sub'): void {
     const { host, parts, permit } = this.#session
     const [topic = ''] = key.split('.')
-    if (exchange === 'amq.topic' && host.name === '/' && parts.amqp.vhosts.extension?.hasTopic(topic))
-      permit.checkTopic(topic, action)
+    const { extension } = parts.amqp.vhosts
+    if (exchange !== 'amq.topic' || host.name !== '/' || !extension?.hasTopic(topic)) return
+    if (!extension.bypassesTopic(permit.login, topic, action)) permit.checkTopic(topic, action)
   }
 
   isDeletedTemporary(destination: Destination): boolean {

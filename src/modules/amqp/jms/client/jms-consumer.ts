@@ -119,6 +119,7 @@ export class JmsConsumer implements ReaderOwner {
       for (const { destination } of this.readers.values())
         for (const each of destination ? [destination] : this.#topics)
           this.session.destinations.admitReading(each)
+      for (const { subscription } of this.readers.values()) subscription.rescan?.()
       const { subscription } = this.order
       if (subscription && this.#topics.length > 0) this.session.subscriptions.admitQueue(subscription)
     })

@@ -26,12 +26,12 @@ export class QueueReader implements Receiver {
   readonly queue: Queue
   readonly priority: number
   readonly isExclusive: boolean
-  readonly accepts: Receiver['accepts']
   readonly jmsDefaults: Receiver['jmsDefaults']
   readonly subscription: Subscription
   /** The JMS destination of this queue. Undefined if the queue belongs to a topic subscription. */
   readonly destination: Destination | undefined
   readonly #owner: ReaderOwner
+  readonly #selects: Receiver['accepts']
 
   constructor(owner: ReaderOwner, queue: Queue, destination: Destination | undefined) {
     const { order, selector, session } = owner
@@ -48,7 +48,7 @@ export class QueueReader implements Receiver {
     this.priority = order.priority ?? 0
     this.isExclusive = order.isExclusive ?? false
     this.jmsDefaults = defaultsOf(order)
-    this.accepts =
+    this.#selects =
       destination &&
       selector &&
       ((message, redeliveries) => {
@@ -65,6 +65,14 @@ export class QueueReader implements Receiver {
     return this.#owner.credit
   }
 
+  get accepts(): Receiver['accepts'] {
+    const { order, session } = this.#owner
+    const readable = order.isBrowser ? session.permit.readable : session.permit.selectorFor(this.queue)
+    const selects = this.#selects
+    if (!readable || !selects) return readable ?? selects
+    return (message, redeliveries) => readable(message) && selects(message, redeliveries)
+  }
+
   groupOf(message: QueueMessage): number {
     const group = this.#owner.session.parts.amqp.vhosts.formats.jms(message.format).groupOf(message)
     if (group?.groupId === undefined) return 0
@@ -73,6 +81,7 @@ export class QueueReader implements Receiver {
   }
 
   deliver(message: QueueMessage, delivery: Delivery): void {
+    if (this.#owner.session.permit.discards(this.queue, message, delivery)) return
     this.#owner.deliver(message, delivery, this.destination ?? destinationAt(message))
   }
 

@@ -90,6 +90,7 @@ export class SchedulerRequest {
     const destination = destinationAt(message)
     destinations.admitReading(destination)
     destinations.admitTopicOf(message, 'Sub')
+    this.#session.permit.checkReadable(message)
     if (!isRemoval) return
     destinations.admitWriting(destination)
     destinations.admitTopicOf(message, 'Pub')

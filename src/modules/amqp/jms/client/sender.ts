@@ -58,7 +58,10 @@ export class Sender {
         if (lacksQueue(this.#session, destination)) throw UNROUTED
         if (destination.kind === 'queue' && !isDirectReplyKey(destination.name))
           this.#destinations.queueOf(destination.name)
-        return host.publisher.route(this.#addressed(at === 0 ? message : message.copy(), destination))
+        return host.publisher.route(
+          this.#addressed(at === 0 ? message : message.copy(), destination),
+          this.#session,
+        )
       }),
     )
     for (const route of routes)

@@ -1,6 +1,5 @@
 import type { Caller } from '../../../../access/caller.ts'
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
-import type { Principal } from '../../../../auth/authority.ts'
 import { ITEMS_PER_STEP, type Steps } from '../../../../base/steps.ts'
 import type { ListedClient } from '../../../../protocol/model/listed-client.ts'
 import { SendWindow } from '../../../contract/send-window.ts'
@@ -55,8 +54,6 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
   readonly #connectedMs: number
   /** The keys under which this connection has claimed its client id and connection id in `JmsState.holders`. */
   readonly #claims: readonly string[]
-  /** The user at the last check of consumer permissions. A change triggers another check. */
-  #user: Principal | undefined
 
   /**
    * Closes an earlier connection with the same connection id. Call it before the constructor.
@@ -134,13 +131,11 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
 
   tick(): void {
     const { login } = this.permit
-    const user = this.parts.accounts.principal(login.name)
     if (!login.mayEnter(this.host.name))
       this.forceClose(
         `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
       )
-    else if (user !== this.#user) for (const consumer of this.consumers) consumer.checkPermissions()
-    this.#user = user
+    else if (this.permit.takeChange()) for (const consumer of this.consumers) consumer.checkPermissions()
   }
 
   refusalOf(error: unknown): Refusal {
@@ -162,6 +157,10 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
 
   forceClose(reason: string): void {
     this.peer.fail(new Refusal('unavailable', reason))
+  }
+
+  get login(): VhostLogin {
+    return this.permit.login
   }
 
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void {

@@ -2,6 +2,9 @@ import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
 import type { VhostAction } from '../../../../auth/vhost-grants.ts'
 import { VHOST_OPERATIONS, type VhostOperation, type VhostResource } from '../../../../auth/vhost-policies.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import { destinationAt, isTemporary } from '../jms-message/destination.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
@@ -9,6 +12,7 @@ import type { Table } from '../types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
 import type { VirtualHost } from '../virtual-host.ts'
+import type { MessageTest, ReadFilter } from './read-filter.ts'
 
 const OPERATIONS = Object.keys(VHOST_OPERATIONS) as VhostOperation[]
 
@@ -34,14 +38,18 @@ export function subjectOf(kind: DestinationKind, name: string): string {
 
 /** Checks a user's permissions in a virtual host, as RabbitMQ does. A refusal is logged and throws `VhostDenial`. */
 export class VhostPermit {
-  readonly login: VhostLogin
+  /** Replaced when the client renews its secret. */
+  login: VhostLogin
   readonly host: VirtualHost
+  readonly #filter: ReadFilter
+  #checked: readonly unknown[] = []
   /** Reused, because each publish is checked. */
   readonly #resource: { -readonly [Name in keyof VhostResource]: VhostResource[Name] }
 
   constructor(login: VhostLogin, host: VirtualHost) {
     this.login = login
     this.host = host
+    this.#filter = host.newReadFilter()
     this.#resource = { kind: 'queue', vhost: host.name, name: '' }
   }
 
@@ -58,6 +66,36 @@ export class VhostPermit {
   require(operation: VhostOperation, kind: DestinationKind, name: string): void {
     if (!this.may(operation, kind, name))
       throw this.#refusal(operation, kind, this.#resourceOf(kind, name).name)
+  }
+
+  /** Tests whether the user may get a message of a queue that it may read. Undefined if it may get all. */
+  get readable(): MessageTest | undefined {
+    return this.#filter.testFor(this.login)
+  }
+
+  /** Whether the user's rights have changed since the last call, so that open consumers need a check. */
+  takeChange(): boolean {
+    const { user } = this.login
+    const [before, now] = [this.#checked, [user, user?.policies, this.readable]]
+    this.#checked = now
+    return now.some((each, at) => each !== before[at])
+  }
+
+  checkReadable(message: QueueMessage): void {
+    if (this.readable?.(message) === false)
+      throw this.#refusal('read', 'exchange', message.exchange, `topic '${message.key}' in `)
+  }
+
+  /** Returns the selector that leaves a consumer's withheld messages to the other consumers of a queue. */
+  selectorFor({ shape }: Queue): MessageTest | undefined {
+    return shape.lifetime === 'connection' ? undefined : this.readable
+  }
+
+  /** Removes a withheld message from a queue that nobody else can read. @returns whether it has */
+  discards({ shape }: Queue, message: QueueMessage, delivery: Delivery): boolean {
+    if (shape.lifetime !== 'connection' || this.readable?.(message) !== false) return false
+    delivery.ack()
+    return true
   }
 
   checkInspect(kind: DestinationKind, name: string): void {

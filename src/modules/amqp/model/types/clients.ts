@@ -1,10 +1,21 @@
+import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import type { Endpoint } from '../../../../base/host.ts'
 import type { Table } from './table.ts'
+
+/** A client's permission for RocketMQ and Kafka topics. */
+export interface TopicRight {
+  /** The user whose policies decide. Empty if there is none. */
+  readonly topicUser: string
+  /** `missing`: no policy allows or denies it. It logs nothing. */
+  topicAccess(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied'
+}
 
 /** The client or tool that requests an operation. It owns the exclusive queues that it declares. */
 export interface Actor {
   /** The user whose memory quota is charged for new definitions. */
   readonly user?: string
+  /** Undefined for the broker itself. */
+  readonly login?: VhostLogin
   /** @throws MqError noPermission if the actor may not use this RocketMQ or Kafka topic */
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void
 }

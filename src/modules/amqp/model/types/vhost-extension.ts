@@ -1,3 +1,4 @@
+import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../../../../broker/queues/model/queue-counts.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
@@ -24,6 +25,8 @@ export interface Route {
   readonly headers: Table
   /** Whether a client has just published the message. False for dead letters and forwarded messages. */
   readonly hasPublisher: boolean
+  /** The login of the client that has just published the message. */
+  readonly login: VhostLogin | undefined
   /** For a delayed message that is now due: whether its publisher was allowed to write to its topic. */
   readonly wasPermitted: boolean
   /** Whether the message waits for its `delayMs`. It then goes to no queue yet; other destinations are only checked. */
@@ -41,10 +44,13 @@ export interface Route {
   outcome: number
 }
 
+/** Whether a user has a Deny for the messages with a routing key. */
+export type DenialTest = (key: string) => boolean
+
 /** Connects virtual hosts to destinations other than queues: topics, streams, delays and MQTT sessions. */
 export interface VhostExtension {
   /**
-   * Asks whether the extension wants a message at an exchange (not the default one). It must change nothing.
+   * Asks whether the extension wants a message at an exchange (not the default one). It must store nothing.
    * @returns `also` or `instead` of the exchange's bindings; undefined if it does not want the message
    */
   claim(route: Route, exchange: ExchangeDefinition): 'also' | 'instead' | undefined
@@ -68,10 +74,14 @@ export interface VhostExtension {
   readonly streams: Streams
   readonly mover: {
     /** Moves the ready messages of a queue to a topic. @returns the result for `queue move` */
-    move(queue: Queue, topic: string, countMax?: number): Promise<object>
+    move(queue: Queue, topic: string, countMax?: number, accepts?: Receiver['accepts']): Promise<object>
   }
   /** Whether a publish can reach a topic with this name, on any broker group. */
   hasTopic(name: string): boolean
+  /** Whether a client that lacks the permission for a topic may use its name in `amq.topic` all the same. */
+  bypassesTopic(login: VhostLogin, topic: string, action: 'Pub' | 'Sub'): boolean
+  /** Returns the test for the keys of `amq.topic`. It is the same function until the user's rights change. */
+  denialTestFor(login: VhostLogin, action: 'read' | 'write'): DenialTest | undefined
   /** Returns access to a virtual host's delayed sends, for use in one request. */
   jobsOf(host: string): Jobs
 }

@@ -16,6 +16,8 @@ export class Splitter extends FrameSplitter {
   readonly reader: Reader = new Reader()
   /** The size limit of a message body. 0 before the login. */
   bodyBytesMax = 0
+  /** The room that a login needs for a token. */
+  tokenBytes = 0
   /** How many bytes were cut from the current frame, because it is too large. */
   cutBytes = 0
 
@@ -32,7 +34,7 @@ export class Splitter extends FrameSplitter {
 
   protected frameBytesAt(source: Buffer, at: number): number {
     const bytes = int32At(source, at)
-    const bytesMax = this.bodyBytesMax > 0 ? COMMAND_BYTES_MAX : LOGIN_BYTES_MAX
+    const bytesMax = this.bodyBytesMax > 0 ? COMMAND_BYTES_MAX : LOGIN_BYTES_MAX + this.tokenBytes
     if (bytes > 0 && bytes <= bytesMax) return 4 + bytes
     if (bytes <= 0 || this.bodyBytesMax === 0 || !isMessage(byteAt(source, at + 4)))
       throw malformed(`its size must be 1 to ${bytesMax} bytes, got ${bytes}`)

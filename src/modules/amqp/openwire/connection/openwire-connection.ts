@@ -1,3 +1,4 @@
+import { hasJwtForm } from '../../../../auth/identity.ts'
 import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
 import { JmsConnection } from '../../jms/jms-connection.ts'
@@ -41,8 +42,8 @@ export class OpenWireConnection extends JmsConnection<ReplyToken> {
     const splitter = this.splitter
     const { reader } = splitter
     // The size limit must not change in the middle of a frame.
-    if (splitter.restBytes === 0)
-      splitter.bodyBytesMax = this.#state ? this.parts.broker.settings.maxMessageSize : 0
+    if (splitter.restBytes === 0) splitter.tokenBytes = this.parts.accounts.tokens?.loginBytes ?? 0
+    splitter.bodyBytesMax = this.#state ? this.parts.broker.settings.maxMessageSize : 0
     if (!splitter.next()) return false
     const bytes = reader.end - reader.at
     if (this.#replies) this.#handle(reader.byte(), this.#replies)
@@ -106,7 +107,9 @@ export class OpenWireConnection extends JmsConnection<ReplyToken> {
     const { hasFailover = false, password = '', user } = info
     const { agreement } = replies
     try {
-      const login = await this.logIn(user ? { user, password } : undefined)
+      const login = await this.logIn(
+        user || hasJwtForm(password) ? { user: user ?? '', password } : undefined,
+      )
       const client = await this.enterVhost(login, handshakeInfoOf(info, agreement), () =>
         Buffer.concat([
           this.#firstFrame,

@@ -1,3 +1,4 @@
+import { hasJwtForm } from '../../../../auth/identity.ts'
 import type { LoginProof } from '../../../../auth/login.ts'
 import type { TlsFacts } from '../../../../base/host.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
@@ -52,8 +53,8 @@ function proofOf(
   tls: TlsFacts | undefined,
   { stompCertificateUser: part }: StompSettings,
 ): [mechanism: string, proof?: LoginProof] {
-  const user = headers.get('login')
-  if (user) return ['PLAIN', { user, password: headers.get('passcode') ?? '' }]
+  const [user = '', password = ''] = [headers.get('login'), headers.get('passcode')]
+  if (user || hasJwtForm(password)) return ['PLAIN', { user, password }]
   const certified = part !== 'none' && (part === 'CN' ? tls?.commonName : tls?.subject)
   return certified ? ['EXTERNAL', { user: certified, isCertified: true }] : ['ANONYMOUS']
 }

@@ -31,6 +31,7 @@ export class StompConnection extends JmsConnection<Receipt> {
     super(link, parts)
     this.#settings = settings
     this.#writer.addsLineFeed = settings.stompTrailingLineFeed
+    this.splitter.headBytesMax += parts.accounts.tokens?.loginBytes ?? 0
     this.start()
   }
 

@@ -7,12 +7,13 @@ import type { Actor } from '../../../amqp/model/types/clients.ts'
 import { type Binding, DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { REFUSED } from '../../../amqp/model/types/outcome.ts'
 import { textOf } from '../../../amqp/model/types/table.ts'
-import { invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
+import { HostError, invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
 import { type Route, recordBytesMax } from '../../../amqp/model/types/vhost-extension.ts'
 import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import { toExchangeMessage } from '../records/conversions.ts'
-import type { TopicAccess } from '../topics/topic-access.ts'
+import type { BridgeRights } from '../rights/bridge-rights.ts'
+import { firstWordOf, type TopicAccess } from '../topics/topic-access.ts'
 import { DefinitionKind } from '../types/bridge-parts.ts'
 import type { Destination } from '../types/other-groups.ts'
 import type { FeedConsumer, TopicFeeds } from './topic-feeds.ts'
@@ -25,12 +26,14 @@ export function isTopicExchange(host: string, exchange: string): boolean {
 export class TopicExchange implements FeedConsumer {
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
+  readonly #rights: BridgeRights
   /** The number of bindings, by the first word of their binding key. */
   readonly #bindingCounts = new Map<string, number>()
-  /** Bindings that get no topic messages: their user made them before the topic existed, and may not read it. */
+  /** Bindings that get no topic messages: their user may not read the topic, or might not when it was made. */
   readonly #barredBindings: JournaledMap<true>
 
-  constructor(access: TopicAccess, feeds: TopicFeeds) {
+  constructor(access: TopicAccess, feeds: TopicFeeds, rights: BridgeRights) {
+    this.#rights = rights
     this.#access = access
     this.#feeds = feeds
     this.#barredBindings = new JournaledMap(access.parts.engine, DefinitionKind.BARRED_BINDING)
@@ -39,14 +42,28 @@ export class TopicExchange implements FeedConsumer {
   /** Returns the topic that stores a message published to `amq.topic`, if any. */
   topicFor(route: Route): Destination | undefined {
     const topic = this.#topicOf(route.message.key)
-    if (!topic || route.hasPublisher) return topic
+    if (!topic || this.#bypasses(route, topic)) return undefined
+    if (route.hasPublisher) return topic
     if (this.#access.parts.settings.hasUsers && !route.wasPermitted) return undefined
     // There is no publisher to report a refusal to, so skip a topic that would refuse the message.
     return this.#access.writer.refusalOf(topic, route.plain) ? undefined : topic
   }
 
+  countMissingGrant(route: Route): void {
+    const topic = route.login && this.#topicOf(route.message.key)
+    if (route.login && topic && this.#bypasses(route, topic))
+      this.#rights.missingGrants.count(route.login, topic.name, 'Pub')
+  }
+
   /** Checks that a message can be stored. Call it only if a topic or an MQTT session gets the message. */
   check(route: Route, actor: Actor): void {
+    const { login } = actor
+    const { key } = route.message
+    if (login && this.#rights.denialTestFor(login, 'write')?.(key))
+      throw new HostError(
+        'accessRefused',
+        `write access to topic '${key}' of MQTT refused for user '${login.name}'`,
+      )
     const topic = this.topicFor(route)
     if (topic) {
       actor.checkTopic(topic.name, 'Pub')
@@ -106,6 +123,12 @@ export class TopicExchange implements FeedConsumer {
     const { mappings, settings } = this.#access.parts
     const [name, topic] = [firstWordOf(binding.key), this.#topicOf(binding.key)]
     if (name === '*' || name === '#') return
+    if (topic && actor.login && this.#rights.bypasses(actor.login, name, 'Sub')) {
+      this.#barredBindings.set(bindingIdOf(binding), true)
+      this.#rights.missingGrants.count(actor.login, name, 'Sub')
+      this.#feeds.prepare(name)
+      return
+    }
     try {
       actor.checkTopic(name, 'Sub')
       this.#barredBindings.delete(bindingIdOf(binding))
@@ -157,14 +180,13 @@ export class TopicExchange implements FeedConsumer {
     this.#bindingCounts.clear()
   }
 
+  #bypasses({ login }: Route, { name }: Destination): boolean {
+    return login !== undefined && this.#rights.bypasses(login, name, 'Pub')
+  }
+
   #topicOf(key: string): Destination | undefined {
     return this.#access.destination(firstWordOf(key))
   }
-}
-
-function firstWordOf(key: string): string {
-  const end = key.indexOf('.')
-  return end < 0 ? key : key.slice(0, end)
 }
 
 function bindingIdOf({ arguments: table, destination, key, kind }: Binding): string {

@@ -19,6 +19,7 @@ import type { TopicExchange } from '../feeds/topic-exchange.ts'
 import type { FeedConsumer, TopicFeeds } from '../feeds/topic-feeds.ts'
 import { toExchangeMessage, toMqttMessage } from '../records/conversions.ts'
 import { ROUTED_EVERYWHERE } from '../records/message-origin.ts'
+import type { BridgeRights } from '../rights/bridge-rights.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Destination } from '../types/other-groups.ts'
 
@@ -38,20 +39,24 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
   readonly #exchange: TopicExchange
+  readonly #rights: BridgeRights
 
-  constructor(access: TopicAccess, feeds: TopicFeeds, exchange: TopicExchange) {
+  constructor(access: TopicAccess, feeds: TopicFeeds, exchange: TopicExchange, rights: BridgeRights) {
+    this.#rights = rights
     this.#access = access
     this.#feeds = feeds
     this.#exchange = exchange
   }
 
   onPublish(message: QueueMessage, qos: Qos, { permit }: Sender): number {
-    const topic = this.topicFor(message.key, permit)
+    const named = this.topicFor(message.key, permit)
+    const topic = named && !this.bypasses(permit, named.name, 'Pub') ? named : undefined
     if (topic) {
       if (!permit.mayUseTopic(topic.name, 'Pub'))
         throw new MqError('noPermission', `the client has no Pub permission for topic ${topic.name}`)
       this.#access.writer.check(topic, message)
-    } else this.#reportMissedTopic(message.key, permit)
+    } else if (named) this.#rights.missingGrants.count(permit, named.name, 'Pub')
+    else this.#reportMissedTopic(message.key, permit)
     const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
     const outcome = topic ? ROUTED | (this.#write(topic, message, qos) << DEMAND_SHIFT) : 0
     return route ? outcome | this.#store(route, message) : outcome
@@ -79,9 +84,18 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     }
     const name = this.topicNamedBy(filter)?.name
     if (name === undefined) return true
-    if (!permit.mayUseTopic(name, 'Sub')) return false
+    if (this.bypasses(permit, name, 'Sub')) this.#rights.missingGrants.count(permit, name, 'Sub')
+    else if (!permit.mayUseTopic(name, 'Sub')) return false
     this.#feeds.prepare(name)
     return true
+  }
+
+  bypasses(permit: BridgePermit, topic: string, action: 'Pub' | 'Sub'): boolean {
+    return this.#rights.bypasses(permit, topic, action)
+  }
+
+  deniableTopicOf(name: string): string | undefined {
+    return this.#rights.isInForce ? this.topicNamedBy(name)?.name : undefined
   }
 
   filtersChanged(firstLevel: string): void {

@@ -52,6 +52,7 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
       reader.markOf(record) !== undefined ? reader.originalOf(record) : reader.convert(record, '', queue.name)
     const format = parts.vhosts.formats.of(message.format)
     if (this.#filter && !this.#filter(format.headersOf(message))) return
+    if (this.#receiver.accepts?.(message, 0) === false) return
     format.putHeaders(message, { [OFFSET_FIELD]: record.queueOffset })
     counts.delivered++
     parts.engine.totals.delivered++

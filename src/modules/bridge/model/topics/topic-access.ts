@@ -60,3 +60,9 @@ export class TopicAccess {
     return this.#watches
   }
 }
+
+/** Returns the part of a routing key that names a topic. */
+export function firstWordOf(key: string): string {
+  const end = key.indexOf('.')
+  return end < 0 ? key : key.slice(0, end)
+}

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AccountAdmin } from '../../../../auth/account-admin.ts'
 import { subjectOf, usernameOf } from '../../../../auth/acl-table.ts'
 import type { Action, Policies } from '../../../../auth/policy.ts'
+import { isRole, roleOfSubject } from '../../../../auth/roles.ts'
 import { groupedBy } from '../../../../base/lists.ts'
 import type { PolicyEdits } from '../../../../cluster/other-servers.ts'
 import type { AuditItem } from '../audit/audit-items.ts'
@@ -118,14 +119,14 @@ class AclCall {
     const groups = [...groupedBy(creations, ({ principal }) => principal)]
     const edits = new Map<string, (before: Policies) => Policies>()
     const results = await changeAccounts(this.#parts, groups, async ([principal, acls]) => {
-      const username = this.#requireUser(principal)
+      const { isNew, username } = this.#requireUser(principal)
       const denial = acls.find(
         ({ operation, permission }) => operation === Op.Create && permission === Permission.Deny,
       )
       if (denial && this.#parts.broker.settings.autoCreateTopicEnable)
         throw refusalOf(denial, 'Write also creates topics. Set autoCreateTopicEnable=false first')
       const edit = (before: Policies): Policies => withBindings(before, acls)
-      await this.#apply(username, edit)
+      await this.#apply(username, edit, isNew)
       edits.set(username, edit)
       return username
     })
@@ -167,10 +168,13 @@ class AclCall {
     }))
   }
 
-  #apply(username: string, edit: (before: Policies) => Policies): Promise<void> | undefined {
-    return this.#accounts.directory.change([username], ({ acls }) => {
+  /** @param isNew whether to create an external user, for the holder of a token */
+  #apply(username: string, edit: (before: Policies) => Policies, isNew = false): Promise<void> | undefined {
+    if (isNew) this.#accounts.useUnifiedRights()
+    return this.#accounts.directory.change([username], ({ acls, users }) => {
       const before = acls.get(username) ?? NO_POLICIES
       const policies = edit(before)
+      if (isNew && !users.get(username)) users.create(username, { isExternal: true })
       // Skip unchanged policies: tools resend all their ACLs, and each change sends all users to the replicas.
       if (!isDeepStrictEqual(policies, before)) acls.replace(username, policies)
     })
@@ -185,11 +189,17 @@ class AclCall {
     return new Map([...shared.keys()].map((username) => [username, miss]))
   }
 
-  #requireUser(principal: string): string {
+  #requireUser(principal: string): { username: string; isNew: boolean } {
     const username = usernameOf(principal)
     if (username === '*')
       throw invalidRequest('a policy belongs to one user, so User:* is not possible. Name each user')
-    if (principal === subjectOf(username) && this.#accounts.users.get(username)) return username
+    const { authority, users } = this.#accounts
+    const user = users.get(username)
+    const isNew =
+      authority.tokens?.hasIssuers === true &&
+      !authority.principal(username) &&
+      roleOfSubject(username) === undefined
+    if (principal === subjectOf(username) && (user ? !isRole(user) : isNew)) return { username, isNew }
     throw invalidRequest(
       `${principal.slice(0, 140)} does not exist. Create it first, with kafka-configs or ternmq acl create-user`,
     )

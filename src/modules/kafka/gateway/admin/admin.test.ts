@@ -84,7 +84,15 @@ async function secured(t: TestContext) {
   const kafka = await TestKafka.open(t, { authority })
   const copies = new UserReplication({ users, acls, secret: 'ha', clock: kafka.test.clock, random })
   const directory = new UserDirectory({ users, acls, copies })
-  kafka.server.accounts = { users, acls, authority, copies, directory, isAuthorizing: true }
+  kafka.server.accounts = {
+    users,
+    acls,
+    authority,
+    copies,
+    directory,
+    isAuthorizing: true,
+    useUnifiedRights: () => undefined,
+  }
   kafka.test.topic('a')
   const logIn = async (name: string, client = kafka.client) => {
     await kafka.settled(client.ask(SaslHandshake, { mechanism: 'PLAIN' }))

@@ -1,5 +1,6 @@
 import { checkMayChange, HASHED_USERS } from '../../../../auth/account-admin.ts'
 import { subjectOf } from '../../../../auth/acl-table.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import {
   type PasswordHashes,
   SCRAM_HASHES,
@@ -103,7 +104,7 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
         limitItems(request.deletions, CHANGES_MAX)
         limitItems(request.upsertions, CHANGES_MAX)
         const users = changesByUser(request)
-        const by = call.connection.caller.user ?? ''
+        const by = call.connection.caller.principal
         const errors = await changeAccounts(parts, users, ([username, changes]) =>
           alterCredentials(parts, { by, username }, changes),
         )
@@ -166,7 +167,7 @@ function changesByUser({ deletions, upsertions }: AlterCredentialsRequest): [str
 
 function alterCredentials(
   { broker, cluster, server: { accounts } }: GatewayParts,
-  names: { readonly by: string; readonly username: string },
+  names: { readonly by: Principal | undefined; readonly username: string },
   changes: readonly CredentialChange[],
 ): Promise<undefined> | undefined {
   const { username } = names
@@ -176,7 +177,7 @@ function alterCredentials(
   const { authority, copies, directory } = accounts
   return directory.change([username], ({ users }) => {
     withKafkaErrorCode(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, () =>
-      checkMayChange({ authority, users }, names),
+      checkMayChange(names.by, users.get(username)),
     )
     const known = users.get(username)
     // Refuse a user with a plain password: removing it breaks other protocols, and keeping it leaves it valid.
@@ -184,6 +185,7 @@ function alterCredentials(
       throw unacceptableCredential(
         `${username} has a password, which other protocols need. Use ternmq acl update-user or delete-user`,
       )
+    if (known?.isExternal) throw unacceptableCredential(`${username} is external, so it has no password`)
     const hashes = changedCredentials(known?.hashes ?? {}, changes)
     if (
       !(copies || directory.isInCatalogue) &&

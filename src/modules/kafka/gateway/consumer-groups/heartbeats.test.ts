@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import { RELEASE, RELEASE_0_2 } from '../../../../base/release.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'

@@ -1,3 +1,4 @@
+import { resumeLogin } from '../../../../auth/authority.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Connection, ConnectionEvents, Endpoint } from '../../../../base/host.ts'
 import { remoteOf } from '../../../../base/peer.ts'
@@ -22,7 +23,7 @@ export async function handleForwarded(
   const { ip: host, port } = remoteOf({ id: 0, address })
   const connection = new SingleRequestConnection({ host, port })
   const link = { clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, id: budget.nextId(), connection }
-  const principal = access.authority?.principal(user)
+  const principal = resumeLogin(access.authority, user)
   const served = new KafkaConnection({ ...link, onClosed: () => undefined }, sink, () => undefined, principal)
   served.isDirect = isDirect
   try {

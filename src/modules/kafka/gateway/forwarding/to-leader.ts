@@ -29,7 +29,7 @@ export function serveAtFollower(
   frame.writeInt32BE(bytes.length)
   const { address, caller, isDirect } = call.connection
   const timeoutMs = role === 'any' ? READ_FORWARD_TIMEOUT_MS : CHANGE_FORWARD_TIMEOUT_MS
-  cluster.forward({ address, user: caller.user ?? '', isDirect, frame, timeoutMs }).then(
+  cluster.forward({ address, user: caller.loginKey, isDirect, frame, timeoutMs }).then(
     (response) => (response ? call.relay(response) : serveHere()),
     (error) => {
       log.warn(

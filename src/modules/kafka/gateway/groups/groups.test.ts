@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { testAccess } from '../../../../access/test-kit/test-access.ts'
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../../base/steps.ts'

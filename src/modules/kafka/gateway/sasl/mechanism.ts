@@ -1,4 +1,4 @@
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 
 /** A failed login. Its message goes to the client and to the log, so it must not quote the client's input. */
 export class LoginRefused extends Error {}

@@ -1,5 +1,5 @@
 import { ScramKeys } from '../../../../auth/scram-keys.ts'
-import { messageOf } from '../../../../base/errors.ts'
+import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Random } from '../../../../base/host.ts'
 import { type AnyHandler, type ApiFamily, type Call, defineHandler } from '../call.ts'
 import type { ResponseOf } from '../codec/api.ts'
@@ -7,6 +7,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type Login, LoginRefused } from './mechanism.ts'
+import { OauthBearerLogin } from './oauth-bearer.ts'
 import { PlainLogin } from './plain.ts'
 import { SaslAuthenticate, SaslHandshake } from './sasl-api.ts'
 import { SaslSession } from './sasl-session.ts'
@@ -33,7 +34,7 @@ export class SaslApiFamily implements ApiFamily {
       audit: 'none',
       skipsBarrier: true,
       handle: ({ mechanism }, call) => this.#handleHandshake(mechanism, call),
-      refuse: (_, { errorCode }) => ({ errorCode, mechanisms: MECHANISMS }),
+      refuse: (_, { errorCode }) => ({ errorCode, mechanisms: this.#mechanisms }),
     }),
     defineHandler({
       api: SaslAuthenticate,
@@ -48,10 +49,14 @@ export class SaslApiFamily implements ApiFamily {
   readonly #parts: GatewayParts
   readonly #sessions = new Map<KafkaConnection, SaslSession>()
   readonly #keys: ScramKeys
+  readonly #mechanisms: readonly string[]
   readonly #random: Random
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
+    this.#mechanisms = parts.access.authority?.tokens?.hasIssuers
+      ? [...MECHANISMS, 'OAUTHBEARER']
+      : MECHANISMS
     this.#keys = new ScramKeys(parts.broker.host.random.fork('kafka-salts'))
     this.#random = parts.broker.host.random.fork('kafka-nonces')
   }
@@ -68,18 +73,19 @@ export class SaslApiFamily implements ApiFamily {
   #handleHandshake(mechanism: string, call: Call<ResponseOf<typeof SaslHandshake>>): undefined {
     const { connection } = call
     const session = this.#sessions.get(connection)
+    const mechanisms = this.#mechanisms
     const refuse = (errorCode: number, reason: string): void => {
       connection.caller.logRefusal(reason)
-      call.respond({ errorCode, mechanisms: MECHANISMS })
+      call.respond({ errorCode, mechanisms })
       void connection.finish()
     }
-    if (!session || session.hasBegun)
-      refuse(ErrorCode.ILLEGAL_SASL_STATE, 'a connection can log in only once')
-    else if (!MECHANISMS.includes(mechanism))
-      refuse(ErrorCode.UNSUPPORTED_SASL_MECHANISM, `sasl.mechanism must be one of ${MECHANISMS.join(', ')}`)
+    if (!session?.mayBegin)
+      refuse(ErrorCode.ILLEGAL_SASL_STATE, 'a connection can log in again only to renew a token')
+    else if (!mechanisms.includes(mechanism))
+      refuse(ErrorCode.UNSUPPORTED_SASL_MECHANISM, `sasl.mechanism must be one of ${mechanisms.join(', ')}`)
     else {
       session.begin(this.#loginOf(mechanism, connection), call.version === 0)
-      call.respond({ mechanisms: MECHANISMS })
+      call.respond({ mechanisms })
     }
   }
 
@@ -88,6 +94,7 @@ export class SaslApiFamily implements ApiFamily {
     if (!authority) return NO_USERS
     const parts = { authority, keys: this.#keys, random: this.#random, isWanted: () => !connection.isClosed }
     if (mechanism === 'PLAIN') return new PlainLogin(parts)
+    if (mechanism === 'OAUTHBEARER' && authority.tokens) return new OauthBearerLogin(authority.tokens)
     return new ScramLogin(mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512', parts)
   }
 
@@ -100,8 +107,12 @@ export class SaslApiFamily implements ApiFamily {
     }
     if (session?.isExpectingMessage)
       session.answer(message).then(
-        (authBytes) => call.respond({ authBytes }),
-        (error) => refuse(ErrorCode.SASL_AUTHENTICATION_FAILED, `Authentication failed: ${messageOf(error)}`),
+        (authBytes) => call.respond({ authBytes, sessionLifetimeMs: session.lifetimeMs }),
+        (error) =>
+          // Clients give up after an error code, but try again after a lost connection.
+          error instanceof MqError && error.kind === 'busy'
+            ? connection.destroy()
+            : refuse(ErrorCode.SASL_AUTHENTICATION_FAILED, `Authentication failed: ${messageOf(error)}`),
       )
     else {
       const reason = 'SaslAuthenticate must follow SaslHandshake'

@@ -22,7 +22,7 @@ export const SaslAuthenticate = defineApi({
     errorCode: int16,
     errorMessage: nullable(string),
     authBytes: bytes,
-    /** Always 0, which means that the client never has to log in again. */
+    /** The time within which the client must log in again on this connection. 0: never. */
     sessionLifetimeMs: since(1, int64),
   }),
 })

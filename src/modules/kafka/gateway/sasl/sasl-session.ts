@@ -1,5 +1,7 @@
 import { AccessDenied } from '../../../../access/caller.ts'
-import type { Principal } from '../../../../auth/authority.ts'
+import { certifiedUserOf } from '../../../../auth/login.ts'
+import type { Principal } from '../../../../auth/principal.ts'
+import { EXPIRY_TOLERANCE_MS } from '../../../../auth/tokens.ts'
 import { messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import { REQUEST_BYTES_MAX } from '../codec/request-splitter.ts'
@@ -21,22 +23,40 @@ export class SaslSession {
   readonly #connection: KafkaConnection
   readonly #loginTimer: Timer | undefined
   #login: Login | undefined
-  #hasBegun = false
+  #mayBegin = true
+  /** When the token of the login expires. */
+  #expiresMs: number | undefined
 
   constructor(parts: GatewayParts, connection: KafkaConnection) {
     this.#parts = parts
     this.#connection = connection
     if (!parts.access.authority) return
-    connection.requests.bytesMax = LOGIN_REQUEST_BYTES_MAX
+    if (parts.access.authority.certifiedPart)
+      connection.onMissingLogin = () => this.#mayBegin && this.#logInByCertificate()
+    connection.requests.bytesMax = LOGIN_REQUEST_BYTES_MAX + (parts.access.authority.tokens?.loginBytes ?? 0)
     this.#loginTimer = parts.broker.host.clock.after(LOGIN_MS_MAX, () => {
       connection.caller.logRefusal(`the client has not logged in within ${LOGIN_MS_MAX / 1000} s`)
       connection.destroy()
     })
   }
 
-  /** Whether a mechanism was chosen. A connection has only one login. */
-  get hasBegun(): boolean {
-    return this.#hasBegun
+  /** Whether the client may choose a mechanism: at first, and again after a login with a token (KIP-368). */
+  get mayBegin(): boolean {
+    return this.#mayBegin
+  }
+
+  /** The time within which the client must log in again. 0 if it need not. */
+  get lifetimeMs(): number {
+    if (this.#expiresMs === undefined) return 0
+    const leftMs = Math.floor(this.#expiresMs - this.#parts.broker.host.clock.nowMs())
+    return leftMs > 0 ? leftMs : Math.max(leftMs + EXPIRY_TOLERANCE_MS, 1)
+  }
+
+  /** Logs the client in as the user that its certificate names, if there is one. */
+  #logInByCertificate(): void {
+    const { authority } = this.#parts.access
+    const user = authority && certifiedUserOf(authority, this.#connection.tls)
+    if (user && user.refusal(this.#connection.remote.host) === undefined) this.#completeLogin(user)
   }
 
   get isExpectingMessage(): boolean {
@@ -45,7 +65,7 @@ export class SaslSession {
 
   /** @param isBare whether the messages come without the header of a request */
   begin(login: Login, isBare: boolean): void {
-    this.#hasBegun = true
+    this.#mayBegin = false
     this.#login = login
     if (isBare) this.#connection.requests.onBareFrame = (message) => void this.#answerBare(message)
   }
@@ -78,7 +98,11 @@ export class SaslSession {
 
   #completeLogin(principal: Principal): void {
     const connection = this.#connection
-    connection.caller.logIn(principal)
+    if (this.#expiresMs !== undefined && !(principal.token && principal.name === connection.caller.user))
+      throw new LoginRefused('a renewal must be a token of the same user')
+    connection.caller.logIn(principal, connection.tls !== undefined)
+    this.#expiresMs = principal.token?.expiresMs
+    this.#mayBegin = this.#expiresMs !== undefined
     connection.requests.onBareFrame = undefined
     connection.requests.bytesMax = REQUEST_BYTES_MAX
     this.#loginTimer?.cancel()

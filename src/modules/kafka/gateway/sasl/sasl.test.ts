@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { describe, it, type TestContext } from 'node:test'
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import { keyOfSalted } from '../../../../auth/scram-keys.ts'
 import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { upsertionOf } from '../../test-kit/test-admin.ts'

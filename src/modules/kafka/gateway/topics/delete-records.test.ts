@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import { testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
 import { asOlderSettings } from '../../../../broker/test-kit/older-settings.ts'
 import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'

@@ -5,6 +5,7 @@ import {
   checkWithoutBucket,
   KAFKA_SETTINGS,
   kafkaRuleOf,
+  PROTECTED_NAME,
 } from '../../../../protocol/model/kafka-settings.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../../../../protocol/model/remote-storage.ts'
 import { BY_RECORD_TIME } from '../../../../protocol/model/reserve-time.ts'
@@ -139,6 +140,7 @@ export function allConfigsOf(
   const { settings, state } = parts
   const added = new Map([
     ['ternmq.key.index', settings.kafkaKeyIndex],
+    [PROTECTED_NAME, false],
     [BY_RECORD_TIME, false],
     ['ternmq.whole.batches', state.topicForms.isWholeByDefault(topic, settings)],
   ])

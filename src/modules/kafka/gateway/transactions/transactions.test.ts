@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import { readFile, replaceFileSync } from '../../../../base/atomic-file.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'

@@ -1,9 +1,11 @@
-import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import type { BrokerChoice, Cluster, Fields } from '../../../../admin/cluster/cluster.ts'
 import { deletion } from '../../../../admin/deletion.ts'
 import { flag, type InputOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
 import { givenPassword, typedPassword } from '../../../../admin/password.ts'
 import { done, NothingDeletedError, table, type Verb, verb } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { listOptions, pageTable } from '../../../amqp/admin/commands/vhost-rows.ts'
 import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
 import { deviceCalls } from '../calls.ts'
@@ -49,6 +51,10 @@ const setPassword = verb('device', 'set-password', {
     if (password === undefined)
       throw new MqError('invalidParameter', 'Missing password: give --password-file or --password.')
     await changeDevices(context, deviceCalls.TERN_SET_DEVICE_PASSWORD, { ...input, password })
+    if (await isBrokerUser(context.cluster, input.username))
+      context.warn(
+        `${input.username} is also a user of the other protocols. MQTT now accepts only the device's password for this name`,
+      )
     return done(`The password of device user ${input.username} was set.`)
   },
 })
@@ -132,3 +138,16 @@ export const deviceVerbs: readonly Verb[] = [
   deleteRule,
   testVerb,
 ]
+
+/** False also if the broker has no such users, or does not show them. */
+async function isBrokerUser(cluster: Cluster, username: string): Promise<boolean> {
+  try {
+    const { address } = await cluster.firstMaster({})
+    return (await cluster.broker(address, RequestCode.AUTH_LIST_USER, { filter: username })).body.includes(
+      `"username":${JSON.stringify(username)}`,
+    )
+  } catch (error) {
+    if (error instanceof ClientError) return false
+    throw error
+  }
+}

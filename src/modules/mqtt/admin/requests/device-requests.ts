@@ -1,6 +1,6 @@
-import type { Verdict } from '../../../../auth/authority.ts'
 import { checkRuleFilter } from '../../../../auth/mqtt-filter.ts'
 import { policyText } from '../../../../auth/policy.ts'
+import type { Verdict } from '../../../../auth/principal.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { wordOf } from '../../../../base/written/values.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
@@ -138,12 +138,12 @@ export function deviceHandlers(parts: DeviceHandlerParts): HandlersByCode {
 /** Decides about an MQTT topic for `acl test`. */
 export function mqttVerdict(
   parts: DeviceHandlerParts,
-  { action, ip, resource, username }: PermissionTest,
+  { action, ip, resource, loginKey }: PermissionTest,
 ): Verdict | undefined {
   if (resource.type !== 'Mqtt') return undefined
   if (action !== 'Pub' && action !== 'Sub')
     throw new MqError('invalidParameter', 'MQTT topics have the actions Pub and Sub')
-  const permit = gateOf(parts).permitOf(username, '', { address: '', ip })
+  const permit = gateOf(parts).permitOf(loginKey, '', { address: '', ip })
   return verdictOf(parts, permit, action === 'Pub' ? 'write' : 'read', resource.name)
 }
 
@@ -169,6 +169,8 @@ function verdictOf(
   const named = bridge?.topicNamedBy(topic)
   const used = action === 'read' ? named : bridge?.topicFor(topic, permit)
   const refusal = used && permit.topicRefusal(used.name, action === 'read' ? 'Sub' : 'Pub')
+  if (refusal && bridge?.bypasses(permit, used.name, action === 'read' ? 'Sub' : 'Pub'))
+    return { isAllowed: true, reason: `${reason}; without the topic ${used.name}, for which it ${refusal}` }
   if (refusal) return { isAllowed: false, reason: refusal }
   const note = named && !used ? `; does not reach topic ${named.name}: see mqttTopicMappings` : ''
   return { isAllowed: true, reason: reason + note }

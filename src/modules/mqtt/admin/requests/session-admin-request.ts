@@ -41,12 +41,12 @@ export class SessionAdminRequest {
     const { user = '' } = caller
     this.broker = broker
     this.caller = caller
-    this.isRestricted = access.authority !== undefined && !access.authority.principal(user)?.isSuper
+    this.isRestricted = access.authority !== undefined && !caller.principal?.isSuper
     this.#parts = parts
     if (this.isRestricted && broker.feature(mqttModel).devices.passwords.get(user) !== undefined)
       throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
     const source = senders.sourceOf(request)
-    const own = gate.permitOf(user, '', source)
+    const own = gate.permitOf(caller.loginKey, '', source)
     // If only MQTT requires logins, do not bridge the message to topics or queues, which anyone could read.
     const staysInside = gate.isGuarded && accounts.hasOnlyGuest
     const permit = this.isRestricted

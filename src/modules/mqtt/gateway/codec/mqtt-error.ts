@@ -10,6 +10,7 @@ export const REASONS = {
   unsupportedProtocolVersion: 0x84,
   clientIdentifierNotValid: 0x85,
   notAuthorized: 0x87,
+  maximumConnectTime: 0xa0,
   serverUnavailable: 0x88,
   serverBusy: 0x89,
   serverShuttingDown: 0x8b,

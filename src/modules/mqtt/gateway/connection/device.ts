@@ -66,7 +66,7 @@ export class Device implements SessionLink, WindowOwner, Version {
     this.client = mqtt.sessions.connect(
       {
         clientId,
-        user: permit.user,
+        user: permit.caller.loginKey,
         address: peer.remote.host,
         permit,
         isCleanStart,
@@ -149,7 +149,11 @@ export class Device implements SessionLink, WindowOwner, Version {
   /** Closes the connection if its login is no longer valid. @returns whether it stays open */
   checkLogin(): boolean {
     if (this.#permit.isValid) return true
-    this.peer.close(new MqttError('notAuthorized', 'the login is no longer valid'))
+    this.peer.close(
+      this.#permit.hasExpired
+        ? new MqttError('maximumConnectTime', 'the token has expired')
+        : new MqttError('notAuthorized', 'the login is no longer valid'),
+    )
     return false
   }
 

@@ -79,6 +79,6 @@ export async function logIn(
   const certifiedUser = { none: undefined, CN: tls?.commonName, DN: tls?.subject }[
     settings.mqttCertificateUser
   ]
-  const source = { address: peer.address, ip: peer.remote.host }
-  return gate.logIn(source, { certifiedUser, clientId, password, user }, () => !peer.isEnding)
+  const source = { address: peer.address, ip: peer.remote.host, isTls: tls !== undefined }
+  return gate.logIn(source, { certifiedUser, clientId, password, tls, user }, () => !peer.isEnding)
 }

@@ -1,8 +1,9 @@
 import type { AccessControl } from '../../../../access/access-control.ts'
-import type { Principal } from '../../../../auth/authority.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import type { VhostAccounts } from '../../../../auth/vhost-accounts.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { mqttModel } from '../mqtt-model.ts'
+import type { ProtocolBridge } from '../types/protocol-bridge.ts'
 import { type DeviceRule, NO_RULES, PATTERNS_SECTION, rulesIn, sectionOf } from './device-rules.ts'
 import type { DeviceSettings } from './device-settings.ts'
 import type { DeviceTables } from './device-tables.ts'
@@ -30,6 +31,10 @@ export class DeviceAccounts {
   get revision(): number {
     const { passwords, rules } = this.tables
     return passwords.revision + rules.revision
+  }
+
+  get bridge(): ProtocolBridge | undefined {
+    return this.parts.broker.feature(mqttModel).sessions.bridge
   }
 
   get hasUsers(): boolean {

@@ -1,7 +1,10 @@
 import type { CallerSource } from '../../../../access/caller.ts'
 import { VhostLogin } from '../../../../access/vhost-login.ts'
-import { WRONG_CREDENTIALS } from '../../../../auth/login.ts'
+import { resumeLogin } from '../../../../auth/authority.ts'
+import { hasJwtForm, isTokenKey, nameOfLoginKey } from '../../../../auth/identity.ts'
+import { certifiedNameOf, type LoginProof, WRONG_CREDENTIALS } from '../../../../auth/login.ts'
 import { MqError } from '../../../../base/errors.ts'
+import type { TlsFacts } from '../../../../base/host.ts'
 import { DeviceAccounts, type DeviceParts } from './device-accounts.ts'
 import { DevicePasswordChecker } from './device-hash.ts'
 import { DevicePermit } from './device-permit.ts'
@@ -13,6 +16,7 @@ export interface DeviceCredentials {
   readonly password?: Buffer | undefined
   /** The name in a verified certificate. It replaces user and password. */
   readonly certifiedUser?: string | undefined
+  readonly tls?: TlsFacts | undefined
 }
 
 const OFFLINE: CallerSource = { address: '', ip: '' }
@@ -57,10 +61,18 @@ export class DeviceGate {
     // Wait for the ACL import: without its rules, a session would be denied its queued messages and lose them.
     if (settings.mqttAclFile !== '' && !accounts.tables.rules.isInForce)
       throw new MqError('busy', 'mqttAclFile is not imported yet')
+    const proof = this.#namelessProofOf(claim)
+    if (proof) return this.#logInAsBrokerUser(source, claim, proof, isWanted)
     // An unverifiable user name must not select rules, unless the operator has set `mqttTrustUserNames`.
     const user = accounts.hasUsers || accounts.trustsNames ? claim.certifiedUser || claim.user || '' : ''
     // Create the permit first, so that it notices a password change during the check.
-    const permit = new DevicePermit(accounts, source, { user, clientId: claim.clientId })
+    const permit = new DevicePermit(
+      accounts,
+      source,
+      { user, clientId: claim.clientId },
+      accounts.brokerUser(user),
+    )
+    if (isTokenKey(user)) throw permit.caller.deny(WRONG_CREDENTIALS)
     if ((user === '' || (await this.#verifyCredentials(user, source, claim, isWanted))) && permit.isValid)
       return permit
     throw permit.caller.deny(
@@ -69,8 +81,38 @@ export class DeviceGate {
   }
 
   /** Returns a permit for a user that logged in earlier: for a stored will, an offline session or a tool. */
-  permitOf(user: string, clientId: string, source: CallerSource = OFFLINE): DevicePermit {
-    return new DevicePermit(this.#accounts, source, { user, clientId })
+  permitOf(loginKey: string, clientId: string, source: CallerSource = OFFLINE): DevicePermit {
+    const accounts = this.#accounts
+    const user = nameOfLoginKey(loginKey)
+    const principal = isTokenKey(loginKey)
+      ? resumeLogin(accounts.parts.accounts, loginKey)
+      : accounts.brokerUser(user)
+    return new DevicePermit(accounts, source, { user, clientId }, principal, isTokenKey(loginKey))
+  }
+
+  /** Returns a proof that names the user by itself: a token, or a certificate for `certificateUser`. */
+  #namelessProofOf({ certifiedUser, password, tls, user }: DeviceCredentials): LoginProof | undefined {
+    const { accounts } = this.#accounts.parts
+    if (certifiedUser) return undefined
+    const text = password?.toString() ?? ''
+    const isUnknown =
+      this.#accounts.passwordHashOf(user ?? '') === undefined && !accounts.principal(user ?? '')
+    if (accounts.tokens?.isToken(text) || (accounts.tokens?.hasIssuers && isUnknown && hasJwtForm(text)))
+      return { user: '', password: text }
+    const name = text === '' ? certifiedNameOf(accounts, tls) : undefined
+    return name === undefined ? undefined : { user: name, isCertified: true }
+  }
+
+  async #logInAsBrokerUser(
+    source: CallerSource,
+    { clientId }: DeviceCredentials,
+    proof: LoginProof,
+    isWanted: () => boolean,
+  ): Promise<DevicePermit> {
+    const login = await VhostLogin.open({ ...this.#accounts.parts, isWanted }, source, proof)
+    const permit = new DevicePermit(this.#accounts, source, { user: login.name, clientId }, login.user, true)
+    if (permit.isValid) return permit
+    throw login.caller.deny(`User:${login.name} has the name of a device user`)
   }
 
   async #verifyCredentials(

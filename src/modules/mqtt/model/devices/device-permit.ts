@@ -1,8 +1,8 @@
 import { Caller, type CallerSource } from '../../../../access/caller.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
-import type { Principal } from '../../../../auth/authority.ts'
 import type { DeviceNames } from '../../../../auth/mqtt-filter.ts'
 import { decidingEntry, type TypedEntry } from '../../../../auth/policy.ts'
+import type { Principal } from '../../../../auth/principal.ts'
 import { hasMessagingEntry, VHOST_OPERATIONS } from '../../../../auth/vhost-policies.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
@@ -45,18 +45,32 @@ export class DevicePermit implements BridgePermit, DeviceNames {
   /** The ACL rules of the client's user. Undefined if no rules are in force. */
   #userRules: readonly DeviceRule[] | undefined
   #patterns = NO_RULES
+  #examinedPolicies: Principal['policies']
+  #hasTopicDeny = false
 
-  constructor(accounts: DeviceAccounts, source: CallerSource, { clientId, user }: DeviceNames) {
+  /**
+   * @param principal the client's user, unless it is a device or anonymous
+   * @param mustBeBrokerUser whether the permit is invalid without `principal`, or if a device has its name
+   */
+  constructor(
+    accounts: DeviceAccounts,
+    source: CallerSource,
+    { clientId, user }: DeviceNames,
+    principal: Principal | undefined,
+    mustBeBrokerUser = false,
+  ) {
     const { access, settings } = accounts.parts
     this.user = user
     this.clientId = clientId
     this.#accounts = accounts
     this.#source = source
     this.#hash = accounts.passwordHashOf(user)
-    this.#principal = accounts.brokerUser(user)
+    this.#principal = principal
     this.#isUnproven =
       user !== '' && !this.#principal && this.#hash === undefined && settings.mqttCertificateUser === 'none'
-    this.#isRevoked = this.#principal?.refusal(source.ip) !== undefined
+    this.#isRevoked =
+      principal?.refusal(source.ip) !== undefined ||
+      (mustBeBrokerUser && (!principal || this.#hash !== undefined))
     // Use an empty secret, which no real user has, so a device never gets a same-named broker user's policies.
     const named = user === '' ? undefined : { name: user, secret: '' }
     this.caller = new Caller(access, source, this.#principal ?? named)
@@ -64,10 +78,16 @@ export class DevicePermit implements BridgePermit, DeviceNames {
 
   /** Turns false for good if the user is deleted, disabled or gets a new password. Nothing is allowed then. */
   get isValid(): boolean {
-    if (this.#revision !== this.#accounts.revision) this.#reload()
     if (this.#principal) this.#refreshPrincipal(this.#principal)
+    if (this.#revision !== this.#accounts.revision) this.#reload()
     if (this.#isUnproven && !this.#accounts.trustsNames) this.#isRevoked = true
     return !this.#isRevoked && (this.user !== '' || this.#accounts.allowsAnonymous)
+  }
+
+  /** Whether the client has a token that has expired. */
+  get hasExpired(): boolean {
+    const expiresMs = this.#principal?.token?.expiresMs
+    return expiresMs !== undefined && expiresMs <= this.#accounts.parts.broker.host.clock.nowMs()
   }
 
   /** Whether the client may publish to an MQTT topic, also as a will. Logs a refusal. */
@@ -79,7 +99,39 @@ export class DevicePermit implements BridgePermit, DeviceNames {
 
   /** Whether the client may get a message. Ask for each delivery: a filter can be wider than the permission. */
   mayReceive(topic: string, message: QueueMessage): boolean {
-    return this.may('read', topic) && mayReadOrigin(this, message)
+    return (
+      this.may('read', topic) && mayReadOrigin(this, message) && !this.#isWithheld(topic, message.exchange)
+    )
+  }
+
+  /** Whether a Deny for a log topic or for `amq.topic` applies. `mqttTopicUser` counts only for foreign messages. */
+  #isWithheld(name: string, origin: string): boolean {
+    const user = origin === '' ? this.#principal : this.#foreignUser()
+    if (!user?.policies) return false
+    const { accounts } = this.#accounts.parts
+    if (
+      origin === 'both' &&
+      accounts.rightsOf(user).byPolicy('read', SHARED_EXCHANGE, this.#source.ip) === false
+    )
+      return true
+    if (!this.#deniesSomeTopic(user)) return false
+    const topic = this.#accounts.bridge?.deniableTopicOf(name)
+    return topic !== undefined && user.denies?.(topicAccess(topic, ['Sub']), this.#source.ip) === true
+  }
+
+  get deniesSomeTopic(): boolean {
+    const user = this.#foreignUser()
+    return user !== undefined && this.#deniesSomeTopic(user)
+  }
+
+  get topicUser(): string {
+    return this.#foreignUser()?.name ?? ''
+  }
+
+  /** A Deny of `mqttTopicUser` counts as missing, because devices share that user only for their crossings. */
+  topicAccess(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied' {
+    if (this.topicRefusal(topic, action) === undefined) return 'allowed'
+    return this.#principal?.denies?.(topicAccess(topic, [action]), this.#source.ip) ? 'denied' : 'missing'
   }
 
   /** Whether the client may subscribe. As Mosquitto's clients expect, filters with wildcards are not refused. */
@@ -155,6 +207,15 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     return decidingRule(this.#userRules, action, topic) ?? decidingRule(this.#patterns, action, topic, this)
   }
 
+  /** Cached, because each delivery asks. */
+  #deniesSomeTopic(user: Principal): boolean {
+    const { policies } = user
+    if (policies !== this.#examinedPolicies)
+      this.#hasTopicDeny = user.deniesSomeTopic?.(['Sub'], this.#source.ip) === true
+    this.#examinedPolicies = policies
+    return this.#hasTopicDeny
+  }
+
   #isDenied(action: DeviceAction, topic: string): boolean {
     return (
       this.ruleFor(action, topic)?.access === 'deny' ||
@@ -194,14 +255,18 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     const { rules } = accounts.tables
     this.#revision = accounts.revision
     this.#isRevoked ||= accounts.passwordHashOf(this.user) !== this.#hash
-    this.#userRules = accounts.hasRules ? rulesIn(rules.get(sectionOf(this.user))) : undefined
+    // A provider can name its users freely, so a token gets the rules of a name only through an external user.
+    const section =
+      this.#principal?.token?.hasExternalUser === false ? undefined : rules.get(sectionOf(this.user))
+    this.#userRules = accounts.hasRules ? rulesIn(section) : undefined
     this.#patterns = patternsFor(accounts.patterns, this)
   }
 
   #refreshPrincipal(before: Principal): void {
-    const user = this.#accounts.brokerUser(this.user)
+    const user = before.token?.current() ?? this.#accounts.brokerUser(this.user)
     if (user === before) return
     this.#isRevoked ||= user?.secret !== before.secret || user.refusal(this.#source.ip) !== undefined
     this.#principal = user
+    this.#revision = -1
   }
 }

@@ -1,12 +1,14 @@
 // Names and permissions for messages that MQTT shares with other protocols (docs/mqtt/topics.md).
+
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { TopicRight } from '../../../amqp/model/types/clients.ts'
 import { firstLevelOf } from './names.ts'
 
 /** Where a bridged message came from, which decides the permission to read it. Stored in `QueueMessage.exchange`. */
 export type Origin = 'exchange' | 'topic' | 'both'
 
 /** An MQTT client's permissions for log topics and for `amq.topic`. */
-export interface BridgePermit {
+export interface BridgePermit extends TopicRight {
   /** Whether log topics are open to everyone, although MQTT clients are restricted. */
   readonly hasOpenTopics: boolean
   mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean

@@ -4,7 +4,7 @@ import type { BridgePermit } from './foreign.ts'
 /** The identity of an MQTT client. It is stored with a will. */
 export interface ClientIdentity {
   readonly clientId: string
-  /** Empty for an anonymous client. */
+  /** The user's name, or for a token the key of its login (`loginKeyOf`). Empty for an anonymous client. */
   readonly user: string
   /** The client's IP address, without the port. */
   readonly address: string
@@ -14,6 +14,8 @@ export interface ClientIdentity {
 export interface SessionPermit extends BridgePermit {
   /** False after the login was revoked. The session's messages then stay queued for its next connection. */
   readonly isValid: boolean
+  /** Whether the client's user has a Deny of `Sub` for any log topic. */
+  readonly deniesSomeTopic: boolean
   /** Whether the client may publish to a name. A will is checked at CONNECT, and again when it is due. */
   mayPublish(name: string): boolean
   /** Whether the client may subscribe. Rechecked when a session resumes. @param filter without `$share/GROUP/` */
@@ -30,6 +32,9 @@ export const PERMIT_ALL: SessionPermit = {
   mayReceive: () => true,
   mayResume: () => true,
   hasOpenTopics: false,
+  deniesSomeTopic: false,
+  topicUser: '',
+  topicAccess: () => 'allowed',
   mayUseTopic: () => true,
   mayUseExchange: () => true,
 }
@@ -39,5 +44,6 @@ export const PERMIT_UNKNOWN: SessionPermit = {
   ...PERMIT_ALL,
   hasOpenTopics: true,
   mayUseTopic: () => false,
+  topicAccess: () => 'denied',
   mayUseExchange: (action) => action === 'read',
 }

@@ -25,6 +25,10 @@ export interface ProtocolBridge {
   topicNamedBy(nameOrFilter: string): { readonly name: string } | undefined
   /** Returns the log topic that stores an MQTT publish, if any. */
   topicFor(name: string, permit: BridgePermit): { readonly name: string } | undefined
+  /** Whether a client that lacks the permission for a log topic may use its name in MQTT all the same. */
+  bypasses(permit: BridgePermit, topic: string, action: 'Pub' | 'Sub'): boolean
+  /** Returns the log topic whose Deny applies to the messages with this name. */
+  deniableTopicOf(name: string): string | undefined
   /** Looks up the log topics that new filters refer to, before the filters are added. @throws MqError busy */
   prepareFilters(filters: readonly string[]): void
   /** Called right before a subscription is added. @returns false to deny it */

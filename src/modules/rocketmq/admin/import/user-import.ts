@@ -13,6 +13,7 @@ import { namesrvHasUsers } from '../../../../admin/users/namesrv-users.ts'
 import { withSecret } from '../../../../admin/users/user-secret.ts'
 import { UserServers } from '../../../../admin/users/user-servers.ts'
 import { usernameOf } from '../../../../auth/acl-table.ts'
+import { roleOfSubject } from '../../../../auth/roles.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
@@ -119,7 +120,8 @@ export class UserImport {
       if (!entry || known) continue
       const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
       const user = { username, user: { ...entry, password }, isNew: true }
-      if (!password) job.report.addSkipped({ what: 'user', name: username, reason: NO_SECRET_REASON })
+      if (!password && !entry.external)
+        job.report.addSkipped({ what: 'user', name: username, reason: NO_SECRET_REASON })
       else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
         users.add(username)
     }
@@ -143,7 +145,7 @@ export class UserImport {
             name,
             reason: 'The target has another one, which stays. ternmq acl change replaces it.',
           })
-        if (there || !users.has(usernameOf(subject))) continue
+        if (there || !(roleOfSubject(subject) ?? users.has(usernameOf(subject)))) continue
         const put = (): Promise<void> =>
           putRight(context.cluster, address, { name, right, policyType, isNew: !subjects.has(subject) })
         if (await this.#create('permission', name, put)) subjects.add(subject)

@@ -1,12 +1,15 @@
 import { topicAccess } from '../../../../auth/accesses.ts'
 import { isAddressRange } from '../../../../auth/address-range.ts'
-import type { Authority, Verdict } from '../../../../auth/authority.ts'
+import { type Authority, resumeLogin } from '../../../../auth/authority.ts'
+import { nameOfLoginKey } from '../../../../auth/identity.ts'
 import { type Access, type Action, parseAction } from '../../../../auth/policy.ts'
+import type { Verdict } from '../../../../auth/principal.ts'
 import { asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { isMessagingType, parseResourcePattern } from '../../../../auth/resource.ts'
+import { TokenRefused } from '../../../../auth/tokens.ts'
 import { MqError } from '../../../../base/errors.ts'
-import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { PermissionTest } from '../../../contract/management.ts'
 import type { SourceAddresses } from '../guard/source-addresses.ts'
@@ -27,23 +30,43 @@ export function permissionTestHandlers(
   ofModules?: ModuleVerdict,
 ): HandlersByCode {
   return {
-    [RequestCode.TERN_TEST_PERMISSION]: (request) => {
+    [RequestCode.TERN_TEST_PERMISSION]: async (request) => {
       const sourceIp = givenIpOf(request) ?? sources.ofRequest(request).ip
-      const [username, access] = [request.text('username'), accessOf(request)]
+      const access = accessOf(request)
+      const respond = (verdict: Verdict): Response => ({
+        body: Buffer.from(JSON.stringify({ ...verdict, sourceIp })),
+      })
+      let loginKey: string
+      try {
+        loginKey = await loginKeyOf(authority, request)
+      } catch (error) {
+        if (error instanceof TokenRefused) return respond({ isAllowed: false, reason: error.message })
+        throw error
+      }
       const { anyOf, resource } = access
       const verdict = isMessagingType(resource.type)
-        ? ofModules?.({ username, resource, action: anyOf[0] as Action, ip: sourceIp })
-        : verdictOf(authority, username, access, sourceIp)
+        ? ofModules?.({ loginKey, resource, action: anyOf[0] as Action, ip: sourceIp })
+        : verdictOf(authority, loginKey, access, sourceIp)
       if (!verdict)
         throw new MqError('notSupported', `this server has no resources of the type ${resource.type}`)
-      return { body: Buffer.from(JSON.stringify({ ...verdict, sourceIp })) }
+      return respond(verdict)
     },
   }
 }
 
+/** The user is a name in the header, or else a token in the body. */
+async function loginKeyOf(authority: Authority | undefined, request: Request): Promise<string> {
+  if (request.body.length === 0) return nameOfLoginKey(request.text('username'))
+  if (!authority?.tokens) throw new TokenRefused('this server has no identityFile')
+  const user = await authority.tokens.verify(request.body.toString())
+  const refusal = user.refusal('')
+  if (refusal !== undefined) throw new TokenRefused(refusal)
+  return user.token?.key ?? user.name
+}
+
 function verdictOf(authority: Authority | undefined, name: string, access: Access, ip: string): Verdict {
   if (!authority) return { isAllowed: true, reason: 'authentication is off, so all requests are allowed' }
-  const principal = authority.principal(name)
+  const principal = resumeLogin(authority, name)
   if (!principal) return { isAllowed: false, reason: `there is no user ${name.slice(0, 100)}` }
   const refusal = principal.refusal(ip)
   return refusal === undefined ? principal.verdict(access, ip) : { isAllowed: false, reason: refusal }

@@ -3,7 +3,7 @@ import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { fullDiskChange } from '../../../../broker/admin/full-disk-change.ts'
 import { RetentionAdoption } from '../../../../broker/admin/retention-adoption.ts'
-import { upgradeEffectsOf } from '../../../../broker/admin/upgrade-feature.ts'
+import { prepareUpgrade, upgradeEffectsOf } from '../../../../broker/admin/upgrade-feature.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { ADOPTION_LEVEL } from '../../../../broker/retention/retention-rule.ts'
 import { encodeRetentionChanges } from '../../../../protocol/body/topic-retention.ts'
@@ -43,9 +43,10 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
             body: encodeRetentionChanges(await adoption.page(afterTopic ?? '')),
           }
         else await adoption.adoptAll()
-        checkReplicas(broker, upgrade)
       }
       if (isDryRun) return { extFields }
+      await prepareUpgrade(broker.features, upgrade)
+      checkReplicas(broker, upgrade)
       raiseFeatureLevel(broker, upgrade)
       return {}
     },

@@ -1,5 +1,6 @@
 import { Caller } from '../../../../access/caller.ts'
 import type { Access } from '../../../../auth/policy.ts'
+import { senderOf } from '../../../../auth/request-sender.ts'
 import type { AuditRule } from '../../../../auth/requests/declaration.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
@@ -11,7 +12,7 @@ import { reasonIfIgnored } from '../../../../protocol/frame/ignored-change.ts'
 import type { Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode, responseCodeName } from '../../../../protocol/frame/response-code.ts'
-import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts'
+import { LOGIN_CHECK } from '../../../../protocol/frame/signature.ts'
 import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../../../../protocol/model/group-lineage.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { BodyCheck, OutcomeListener, RequestObserver } from '../../../../remoting/request-dispatcher.ts'
@@ -130,7 +131,11 @@ class WatchedRequest implements OutcomeListener {
       ...sources.of(connection),
     }
     // Log only a user name that exists: an unknown one may be a secret in the wrong field.
-    this.#caller = new Caller(access, source, access.authority?.principal(request.fields[ACCESS_KEY] ?? ''))
+    this.#caller = new Caller(
+      access,
+      source,
+      senderOf(access.authority, { optionalText: (name) => request.fields[name] }, connection),
+    )
     const right =
       request.isLarge && request.rule === 'changes' ? declarationOf(request.code)?.right : undefined
     this.reading = typeof right === 'object' ? (body) => this.#read(right.ofBody(body)) : undefined

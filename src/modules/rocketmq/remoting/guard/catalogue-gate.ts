@@ -1,10 +1,10 @@
 import type { Authority } from '../../../../auth/authority.ts'
+import { senderOf } from '../../../../auth/request-sender.ts'
 import type { DeclarationOf, RequestDeclaration } from '../../../../auth/requests/declaration.ts'
 import type { RightsRequest } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { ServingClearance } from '../../../../cluster/clearance.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
-import { ACCESS_KEY } from '../../../../protocol/frame/signature.ts'
 
 const EMPTY_RIGHTS_REQUEST: RightsRequest = {
   field: () => undefined,
@@ -24,7 +24,7 @@ export function catalogueGate(
     const declaration = declarationOf(header.code)
     if (!(declaration && isAllowedWhileWaiting(declaration))) throw new MqError('busy', problem)
     // Accept only the brokers' own credentials, because any locally stored user may have been revoked.
-    if (authority && !authority.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner)
+    if (authority && !senderOf(authority, header, {})?.isInner)
       throw new MqError(
         'busy',
         `${problem}. Until then, commands need the key of innerClientAuthenticationCredentials`,

@@ -1,24 +1,25 @@
 import type { AccessControl } from '../../../../access/access-control.ts'
 import { Caller, type CallerSource } from '../../../../access/caller.ts'
-import type { Principal } from '../../../../auth/authority.ts'
+import { hasJwtForm } from '../../../../auth/identity.ts'
 import type { Access } from '../../../../auth/policy.ts'
+import type { Principal } from '../../../../auth/principal.ts'
+import { senderOf } from '../../../../auth/request-sender.ts'
 import type { DeclarationOf } from '../../../../auth/requests/declaration.ts'
 import type { BodyRight, RightsRequest } from '../../../../auth/requests/rights.ts'
 import type { Resource } from '../../../../auth/resource.ts'
+import { isTicket, TokenRefused, type Tokens } from '../../../../auth/tokens.ts'
 import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
+import type { Peer } from '../../../../base/peer.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../../base/steps.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
-import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts'
-import { SignatureCheck } from '../../../../protocol/frame/signature-check.ts'
-import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
-import type { BodyCheck, Guard } from '../../../../remoting/request-dispatcher.ts'
+import { ACCESS_KEY, LOGIN_CHECK, SECURITY_TOKEN } from '../../../../protocol/frame/signature.ts'
+import { SignatureCheck, type SignatureVerdict } from '../../../../protocol/frame/signature-check.ts'
+import { signedFieldsOf } from '../../../../protocol/frame/signed-fields.ts'
+import { type BodyCheck, CheckPending, type Guard } from '../../../../remoting/request-dispatcher.ts'
 import type { SourceAddresses, SourcePeer } from './source-addresses.ts'
 
-/** Maximum length of an access key. */
-const ACCESS_KEY_LENGTH_MAX = 256
-
-type GuardedConnection = Pick<RemotingConnection, 'address'> & SourcePeer
+type GuardedConnection = Pick<Peer, 'address' | 'tls'> & SourcePeer
 
 /** A connection's cached caller. Valid until the connection reports another origin address. */
 interface CachedCaller {
@@ -75,7 +76,7 @@ export class RequestGuard implements Guard {
     const { caller, source } = this.#callerOf(connection)
     source.code = code
     // Check the signature every time, because each request of a connection can have another user.
-    const signer = this.#signerOf(caller, header, bodyAt, bodyEnd)
+    const signer = this.#signerOf(caller, connection, header, bodyAt, bodyEnd)
     caller.logIn(signer)
     const declaration = this.#parts.declarationOf(code)
     if (declaration?.needsSuper && !signer.isSuper)
@@ -107,7 +108,7 @@ export class RequestGuard implements Guard {
 
   #checkActsAs(caller: Caller, user = ''): void {
     const { authority } = this.#parts.access
-    if (authority?.principal(user)?.isSuper && !authority.principal(caller.user ?? '')?.isSuper)
+    if (authority?.principal(user)?.isSuper && !caller.principal?.isSuper)
       throw caller.deny(`User:${caller.user} is not a super user, so it cannot act for one`)
   }
 
@@ -134,23 +135,55 @@ export class RequestGuard implements Guard {
     const known = this.#callers.get(connection)
     if (known && known.origin === origin) return known
     const { claimed, ip } = this.#parts.sources.of(connection)
-    const source = { address: connection.address, ip, claimed, code: 0 }
+    const source = { address: connection.address, ip, claimed, isTls: connection.tls !== undefined, code: 0 }
     const created = { origin, source, caller: new Caller(this.#parts.access, source) }
     this.#callers.set(connection, created)
     return created
   }
 
-  #signerOf(caller: Caller, header: HeaderScan, bodyAt: number, bodyEnd: number): Principal {
-    const accessKey = header.optionalText(ACCESS_KEY)
-    if (accessKey === undefined || accessKey.length > ACCESS_KEY_LENGTH_MAX)
-      throw caller.deny('the request is not signed')
-    const principal = this.#parts.access.authority?.principal(accessKey)
-    const verdict = this.#signatures.verdict(header, bodyAt, bodyEnd, principal?.secret ?? '')
-    if (verdict === 'ambiguous') throw caller.deny('a field is duplicated or escaped')
-    // Use one error for both cases, so that the response does not reveal whether the access key exists.
-    if (!principal || verdict !== 'right') throw caller.deny('check signature failed')
-    if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
-      throw caller.deny('the inner credentials cannot log in')
-    return principal
+  #signerOf(
+    caller: Caller,
+    connection: GuardedConnection,
+    header: HeaderScan,
+    bodyAt: number,
+    bodyEnd: number,
+  ): Principal {
+    const { authority } = this.#parts.access
+    const principal = senderOf(authority, header, connection)
+    const [token, tokens] = [header.optionalText(SECURITY_TOKEN), authority?.tokens]
+    if (!principal && token !== undefined && tokens?.hasIssuers && hasJwtForm(token))
+      throw verifying(tokens, token, caller)
+    const ticketSecret = token !== undefined && isTicket(token) ? tokens?.secretOfTicket(token) : undefined
+    const isSigned = header.find(ACCESS_KEY) >= 0
+    // A token or a certificate is the proof, but the handler must still read the same fields as the checks.
+    if (principal && ticketSecret === undefined && (principal.token || !isSigned)) {
+      if (!signedFieldsOf(header)) throw caller.deny('a field is duplicated or escaped')
+      return principal
+    }
+    if (!isSigned) throw caller.deny('the request is not signed')
+    const verdict = this.#signatures.verdict(header, bodyAt, bodyEnd, ticketSecret ?? principal?.secret ?? '')
+    return checkedSigner(caller, header, verdict, principal)
   }
+}
+
+function checkedSigner(
+  caller: Caller,
+  header: HeaderScan,
+  verdict: SignatureVerdict,
+  principal: Principal | undefined,
+): Principal {
+  if (verdict === 'ambiguous') throw caller.deny('a field is duplicated or escaped')
+  // Use one error for both cases, so that the response does not reveal whether the access key exists.
+  if (!principal || verdict !== 'right') throw caller.deny('check signature failed')
+  if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
+    throw caller.deny('the inner credentials cannot log in')
+  return principal
+}
+
+function verifying(tokens: Tokens, token: string, caller: Caller): CheckPending {
+  return new CheckPending(() =>
+    tokens.verify(token).catch((error: unknown) => {
+      throw error instanceof TokenRefused ? caller.deny(error.message) : error
+    }),
+  )
 }

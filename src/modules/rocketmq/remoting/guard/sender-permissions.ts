@@ -1,14 +1,14 @@
 import type { AccessControl } from '../../../../access/access-control.ts'
 import { Caller, type CallerSource } from '../../../../access/caller.ts'
 import { groupAccess, topicAccess } from '../../../../auth/accesses.ts'
-import type { Principal } from '../../../../auth/authority.ts'
 import { ACTIONS, type Action } from '../../../../auth/policy.ts'
+import type { Principal } from '../../../../auth/principal.ts'
+import { senderOf } from '../../../../auth/request-sender.ts'
 import { READ_ACTIONS } from '../../../../auth/requests/rights.ts'
 import type { VisibleNames } from '../../../../broker/tables/metadata/visible-names.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
-import { ACCESS_KEY } from '../../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { SourceAddresses } from './source-addresses.ts'
 
@@ -42,7 +42,7 @@ export class SenderPermissions {
     const { authority, quotas } = this.#access
     if (!authority && !quotas?.has('pull')) return undefined
     const { address, origin } = connection
-    const principal = authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
+    const principal = senderOf(authority, header, connection)
     const known = this.#permits.get(connection)
     if (known && known.principal === principal && known.origin === origin) return known.permit
     // Without users, quotas are counted by the connection's own address.
@@ -94,6 +94,6 @@ export class SenderPermissions {
 
   callerOf(request: Request): Caller {
     const source = this.sourceOf(request)
-    return new Caller(this.#access, source, this.#access.authority?.principal(request.text(ACCESS_KEY)))
+    return new Caller(this.#access, source, senderOf(this.#access.authority, request, request.peer))
   }
 }

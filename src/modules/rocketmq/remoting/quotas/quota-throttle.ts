@@ -1,8 +1,8 @@
 import { Caller } from '../../../../access/caller.ts'
+import { senderOf } from '../../../../auth/request-sender.ts'
 import { int32At } from '../../../../protocol/bytes/big-endian.ts'
 import { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
-import { ACCESS_KEY } from '../../../../protocol/frame/signature.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../../../../protocol/message/message-batch.ts'
 import type { RemotingConnection, RequestSink } from '../../../../remoting/remoting-connection.ts'
 import type { Throttle } from '../../../../remoting/request-dispatcher.ts'
@@ -51,7 +51,7 @@ export class QuotaThrottle implements Throttle {
   #callerOf(connection: RemotingConnection, header: HeaderScan): Caller {
     const { access } = this.#parts
     // The guard has already checked the signature, and quotas depend only on the user's name.
-    const user = access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
+    const user = senderOf(access.authority, header, connection)
     const known = this.#callers.get(connection)
     if (known && known.user === user?.name) return known
     const caller = new Caller(access, { address: connection.address, ip: connection.remote.host }, user)

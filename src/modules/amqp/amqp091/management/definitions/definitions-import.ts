@@ -1,3 +1,4 @@
+import type { VhostLogin } from '../../../../../access/vhost-login.ts'
 import { USERS_PER_COMMIT } from '../../../../../auth/user-directory.ts'
 import { GUEST } from '../../../../../auth/vhost-accounts.ts'
 import { type ErrorKind, MqError, messageOf } from '../../../../../base/errors.ts'
@@ -53,7 +54,7 @@ type Lists = Record<string, object[]>
 
 interface ImportOptions {
   /** The administrator who runs the import. Undefined for the import at startup. */
-  readonly by: string | undefined
+  readonly by: VhostLogin | undefined
   readonly actor: Actor
   /** If set, all items go to this virtual host instead of the ones that they name. */
   readonly vhost?: string | undefined

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { VhostLogin } from '../../../../../access/vhost-login.ts'
 import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../../auth/salted-hash.ts'
 import type { PasswordHashes } from '../../../../../auth/scram-credentials.ts'
 import { checkUsername, isVhostUser } from '../../../../../auth/user.ts'
@@ -37,11 +38,11 @@ interface StagedUser {
  */
 export class UserEditor {
   readonly #target: ManagementTarget
-  readonly #administrator: string | undefined
+  readonly #administrator: VhostLogin | undefined
   readonly #changes = new Map<string, StagedUser>()
 
-  /** @param by the administrator's name. Undefined for the import at startup */
-  constructor(target: ManagementTarget, by: string | undefined) {
+  /** @param by the administrator. Undefined for the import at startup */
+  constructor(target: ManagementTarget, by: VhostLogin | undefined) {
     this.#target = target
     this.#administrator = by
   }
@@ -164,9 +165,16 @@ export class UserEditor {
     const { acls, users } = accounts.tables
     const user = users.get(name)
     if (!user) return accounts.hasOnlyGuest || !accounts.principal(name)
-    if (this.#administrator !== undefined && accounts.principal(this.#administrator)?.isSuper) return true
+    if (this.#administrator?.user?.isSuper) return true
     const hasScram = user.hashes?.sha256 ?? user.hashes?.sha512
-    return isVhostUser(user) && !hasScram && user.userType === 'Normal' && !acls.get(name)
+    return (
+      isVhostUser(user) &&
+      !hasScram &&
+      user.userType === 'Normal' &&
+      !acls.get(name) &&
+      !user.roles &&
+      !user.isExternal
+    )
   }
 
   /** Returns the password hashes to store, or undefined if the credentials are unchanged. */
@@ -179,7 +187,8 @@ export class UserEditor {
         ? before && matchesHash(before, credential)
         : isDeepStrictEqual(before, credential)
     if (isSame && user && accounts.principal(name)) return undefined
-    if (!this.#mayOverwrite(name) || (user && !user.hashes)) throw otherProtocolUserError(name)
+    if (!this.#mayOverwrite(name) || (user && (!user.hashes || user.isExternal)))
+      throw otherProtocolUserError(name)
     if (credential === undefined) return {}
     return {
       salted: typeof credential === 'string' ? saltedHashOf(credential, broker.host.random) : credential,

@@ -84,7 +84,7 @@ export class ApiRequest implements Actor {
     this.names = given.names
     this.query = given.query
     this.#routeName = given.route.name
-    this.users = new UserEditor(parts, given.login.name)
+    this.users = new UserEditor(parts, given.login)
   }
 
   /** The RabbitMQ-style node name. A Raft group appears as one node. */

@@ -37,7 +37,7 @@ async function runImport(call: ApiRequest, charge: ConnectionCharge): Promise<De
   charge.reserve(VALUE_BYTES * (valueCountOf(content) ?? 0))
   const file = readDefinitions({ path: 'definitions', content, kind: 'invalidParameter' })
   return new DefinitionsImport(call.parts, {
-    by: call.login.name,
+    by: call.login,
     actor: call,
     vhost,
     forward: (group, lists) => queryGroup(call, group, '?report=true', lists),

@@ -108,7 +108,7 @@ async function get(call: ApiRequest): Promise<HttpResponse> {
 
 /** Takes one message; undefined if the queue is empty or memory is scarce. @throws MqError busy if not even one fits */
 function takeMessage(
-  { broker, host }: ApiRequest,
+  { broker, host, permit }: ApiRequest,
   queue: Queue,
   charge: ConnectionCharge,
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
@@ -120,6 +120,7 @@ function takeMessage(
   if (!charge.hasRoom) return Promise.resolve(undefined)
   return new Promise((resolve, reject) =>
     host.queues.take(queue, {
+      accepts: permit.readable,
       deliver: (stored, delivery) => {
         // Check again, because other requests may have used up the memory meanwhile.
         if (isRefused()) {
