@@ -11,12 +11,12 @@ const CONNECTIONS = 4
 
 /** Messages in a run. */
 const SMALL_COUNT = 5120
-const LARGE_COUNT = 1024
+export const LARGE_COUNT = 1024
 const BACKLOG_COUNT = 2560
 
 const QUEUE_IDS = Array.from({ length: QUEUES }, (_, queueId) => queueId)
 const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
-const USER = { accessKey: 'shop', secretKey: 'shop-secret' }
+export const USER = { accessKey: 'shop', secretKey: 'shop-secret' }
 
 /** Bodies of 100 bytes, and pulls of the newest messages. */
 export async function smallLoads(): Promise<LoadGroup> {
@@ -70,14 +70,21 @@ export async function backlogLoads(): Promise<LoadGroup> {
   return { gate, warmRounds: 80, loads }
 }
 
-/** Sends of a user whose policy allows them. */
-export async function signedLoads(): Promise<LoadGroup> {
-  const gate = await GateBroker.start({
-    ...LITTLE_MEMORY,
-    authenticationEnabled: 'true',
-    authorizationEnabled: 'true',
-    initAuthenticationUser: JSON.stringify({ username: ROOT.accessKey, password: ROOT.secretKey }),
-  })
+/** Starts a broker with a user whose policy allows sends. */
+export async function guardedBroker(
+  settings: Readonly<Record<string, string>> = {},
+  Disk?: typeof MemoryDisk,
+): Promise<GateBroker> {
+  const gate = await GateBroker.start(
+    {
+      ...settings,
+      ...LITTLE_MEMORY,
+      authenticationEnabled: 'true',
+      authorizationEnabled: 'true',
+      initAuthenticationUser: JSON.stringify({ username: ROOT.accessKey, password: ROOT.secretKey }),
+    },
+    Disk,
+  )
   const entries = [{ resource: `Topic:${TOPIC}`, actions: ['Pub'], decision: 'Allow' }]
   const policies = [{ policyType: 'Custom', entries }]
   await askAsRoot(
@@ -87,6 +94,11 @@ export async function signedLoads(): Promise<LoadGroup> {
     { password: USER.secretKey },
   )
   await askAsRoot(gate, RequestCode.AUTH_CREATE_ACL, { subject: `User:${USER.accessKey}` }, { policies })
+  return gate
+}
+
+export async function signedLoads(): Promise<LoadGroup> {
+  const gate = await guardedBroker()
   const frames = sendFrames({ body: LARGE_BODY, signer: new RequestSigner(USER) })
   return {
     gate,
@@ -117,7 +129,7 @@ function batchesOf(body: Buffer): Buffer[] {
 }
 
 /** Returns a load whose connections each repeat one of the chunks. */
-function sending(gate: GateBroker, count: number, chunks: readonly Buffer[]): () => Promise<number> {
+export function sending(gate: GateBroker, count: number, chunks: readonly Buffer[]): () => Promise<number> {
   const connections = Array.from({ length: CONNECTIONS }, () => gate.connect('remoting'))
   // the baseline for any machine includes a copy of each small chunk
   const next = (chunk: Buffer): Buffer => (count === SMALL_COUNT ? Buffer.from(chunk) : chunk)

@@ -117,7 +117,7 @@ export class VhostLogin {
   }
 
   /** Tells a missing permission for a RocketMQ or Kafka topic from a Deny. It logs nothing. */
-  topicAccess(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied' {
+  topicPermission(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied' {
     const access = topicAccess(topic, [action])
     if (this.caller.mayDo(access, true)) return 'allowed'
     return this.caller.isDenied(access) ? 'denied' : 'missing'

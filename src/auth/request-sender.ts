@@ -1,6 +1,7 @@
 import type { Peer } from '../base/peer.ts'
 import { ACCESS_KEY, LOGIN_CHECK, SECURITY_TOKEN } from '../protocol/frame/signature.ts'
 import type { Authority } from './authority.ts'
+import { hasJwtForm } from './identity.ts'
 import { certifiedUserOf } from './login.ts'
 import type { Principal } from './principal.ts'
 import { isTicket } from './tokens.ts'
@@ -23,8 +24,9 @@ export function senderOf(
   const token = header.optionalText(SECURITY_TOKEN)
   if (token !== undefined && tokens) {
     if (isTicket(token)) return tokens.holderOfTicket(token)
-    const user = tokens.verified(token)
-    if (user || tokens.isToken(token)) return user
+    const user = tokens.verified(token, peer)
+    // Nobody has checked the access key beside a token, so it must not count even if the token no longer does.
+    if (user || (tokens.hasIssuers && hasJwtForm(token))) return user
   }
   const accessKey = header.optionalText(ACCESS_KEY)
   if (accessKey !== undefined) return authority.principal(accessKey)

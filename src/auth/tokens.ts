@@ -64,6 +64,7 @@ export class Tokens {
   readonly #parts: TokenParts
   readonly #byToken = new LoginCache()
   readonly #byKey = new LoginCache()
+  readonly #byConnection = new WeakMap<object, { readonly token: string; readonly login: Login }>()
   /** The running checks, which the parallel requests of a client share. */
   readonly #verifying = new Map<string, Promise<Principal>>()
 
@@ -98,9 +99,15 @@ export class Tokens {
     return verifying
   }
 
-  /** Returns the user of a token that was verified lately. */
-  verified(token: string): Principal | undefined {
-    const login = this.#byToken.get(token)
+  /**
+   * Returns the user of a token that was verified lately.
+   * @param connection keeps its last token, however many other clients there are
+   */
+  verified(token: string, connection?: object): Principal | undefined {
+    const last = connection && this.#byConnection.get(connection)
+    const isSame = last?.token === token && !last.login.verified?.signer.isWithdrawn
+    const login = isSame ? last.login : this.#byToken.get(token)
+    if (connection && login && !isSame) this.#byConnection.set(connection, { token, login })
     return login?.verified?.signer.isWithdrawn ? undefined : login?.current()
   }
 

@@ -1,4 +1,3 @@
-import type { SignOnSettings } from '../auth/identity.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Clock, Logger, Random } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
@@ -7,7 +6,7 @@ import { type AccessRules, type HttpRequester, requesterOf } from './access/http
 import { BASIC_CHALLENGE, credentialsIn, LoginChecker } from './access/login-checker.ts'
 import { cookieHeader, sessionTokensOf } from './access/session-cookie.ts'
 import { type Session, Sessions } from './access/sessions.ts'
-import { SIGN_ON_ROUTE, SignOnRoute } from './access/sign-on-route.ts'
+import { SIGN_ON_ROUTE, type SignOn, SignOnRoute } from './access/sign-on-route.ts'
 import { type ApiRequest, type Caller, NDJSON_TYPE, OPENAPI_ROUTE } from './api/api-request.ts'
 import { type Exchange, type Reply, sendJson } from './exchange.ts'
 import { HttpError } from './http-error.ts'
@@ -50,7 +49,7 @@ export interface DashboardParts {
   readonly version: string
   readonly users: LoginAuthenticator
   /** Returns the identity provider at which people can log in, if there is one. */
-  readonly signOn?: (() => SignOnSettings | undefined) | undefined
+  readonly signOn?: (() => SignOn | undefined) | undefined
   readonly namesrv: () => readonly string[]
   readonly readFile: ReadPageFile
   readonly runner: CallRunner

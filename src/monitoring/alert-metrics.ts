@@ -22,10 +22,10 @@ export const alertMetrics: readonly Metric<Source>[] = [
   gauge(
     'ternmq_certificate_expiry_timestamp_seconds',
     "When the broker's own certificate expires, as a server and as a client of other brokers",
-    ['use'],
+    ['kind'],
     ({ broker }) =>
       (broker.monitors.certificates?.expiryTimes ?? []).map(({ untilMs, use }) => ({
-        labels: { use },
+        labels: { kind: use },
         value: untilMs / 1000,
       })),
   ),

@@ -22,7 +22,7 @@ it('a metric has the time at which the certificate of a broker expires [sweep]',
   ])
   const { port } = (await server.logged('ready', 'namesrv')).http as AddressInfo
   const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
-  const found = page.matchAll(/^ternmq_certificate_expiry_timestamp_seconds\{.*use="(\w+)".*\} (\d+)$/gm)
+  const found = page.matchAll(/^ternmq_certificate_expiry_timestamp_seconds\{.*kind="(\w+)".*\} (\d+)$/gm)
   assert.deepEqual(
     Array.from(found, ([, use, seconds]) => [use, 1000 * Number(seconds)]),
     [['server', Date.parse(new X509Certificate(testPem('server.pem')).validTo)]],

@@ -42,7 +42,7 @@ async function start(t: TestContext) {
   const revoke = async (): Promise<string> => {
     await run('acl delete-user deleted --yes')
     await run('acl revoke User:revoked --yes')
-    await api.expect(204, 'admin DELETE permissions/%2F/revoked')
+    await api.expect(404, 'admin GET permissions/%2F/revoked')
     return run('acl update-user changed --password another')
   }
   return { cluster, connect, revoke }

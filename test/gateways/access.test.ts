@@ -38,6 +38,7 @@ async function start(t: TestContext, driver: Driver, quotas = '') {
   if (driver.usesQueues) hostAccounts.tables.users.update('alice', { grants: { ...NO_GRANTS, permissions } })
   for (const topic of ['orders', 'secret'])
     broker.topics.put(topicConfig(topic, { readQueueNums: 1, writeQueueNums: 1 }))
+  broker.policies.set('secret', new Map([['ternmq.protected.name', 'true']]))
   broker.groups.put(subscriptionGroupConfig('billing'))
   const connect = async (user?: typeof ALICE) => {
     const client = await driver.connect(system.addressOf(driver.port ?? driver.protocol), user)

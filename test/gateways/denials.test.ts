@@ -256,6 +256,32 @@ describe('a missing grant', () => {
       assert.match(JSON.stringify(await site.run('topic summary')), /"payroll"[^}]*"messages":2/)
     })
 
+  it('keeps records from a binding until it is repeated with the grant, and from a subscription that lost it', async (t) => {
+    const site = await Site.start(t)
+    await site.run('topic create payroll --queues 1')
+    const [channel, send] = [await site.amqp('ann'), await WRITERS.kafka?.(site)]
+    const texts: string[] = []
+    await channel.assertQueue('own')
+    await channel.bindQueue('own', 'amq.topic', 'payroll.#')
+    await channel.consume('own', (message) => texts.push(String(message?.content)), { noAck: true })
+    await site.run('acl grant User:ann Topic:payroll Sub')
+    await channel.bindQueue('own', 'amq.topic', 'payroll.#')
+    await send?.('payroll', 'granted')
+    await until(() => texts.includes('granted'))
+    const connection = await site.jms('ann')
+    const resume = () =>
+      connection.open_receiver({
+        name: 'kept',
+        source: { address: 'payroll', capabilities: ['topic'], durable: 2, expiry_policy: 'never' },
+      })
+    const first = resume()
+    await once(first, 'receiver_open')
+    first.detach()
+    await site.run('acl revoke User:ann --resource Topic:payroll --yes')
+    const [{ receiver }] = await once(resume(), 'receiver_error')
+    assert.match(receiver.error.description, /Sub access to topic 'payroll' refused/)
+  })
+
   it('refuses the client if the name of the topic is protected', async (t) => {
     const site = await Site.start(t)
     await site.run('topic create payroll --queues 1 --config ternmq.protected.name=true')

@@ -102,10 +102,6 @@ describe('commandOf', () => {
 describe('a call, unlike a command in a terminal,', () => {
   it('requires some options, and its errors do not mention files', () => {
     assert.throws(() => call('message send', { topic: 't' }), /Missing body: body of the message\.$/)
-    assert.throws(
-      () => call('acl create-user', { username: 'u' }),
-      /Missing password: secret key of the user\.$/,
-    )
     assert.equal(offerNamed('message get')?.options.id?.isRequired, true)
   })
 

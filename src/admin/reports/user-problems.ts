@@ -1,10 +1,10 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
+import { namesrvsWithUsers } from '../cluster/namesrv-users.ts'
 import { type FileAcl, type FileUser, fetchAcl, hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
 import { namesOf } from '../output/rows.ts'
 import { ternmqCommand } from '../output/shell-words.ts'
-import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import type { Problem } from './problem.ts'
 import type { ReportingCluster } from './reporting-cluster.ts'
 

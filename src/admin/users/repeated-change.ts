@@ -1,8 +1,8 @@
 import { ClientError } from '../../client/client-error.ts'
 import { type BrokerChoice, type Cluster, isMaster } from '../cluster/cluster.ts'
+import { namesrvHasUsers } from '../cluster/namesrv-users.ts'
 import { nothingDeletedText } from '../deletion.ts'
 import { done, NothingDeletedError, type Output } from '../verb.ts'
-import { namesrvHasUsers } from './namesrv-users.ts'
 
 /**
  * Whether `--broker` is the address of a slave or a NameServer. Old scripts repeat each user change there, and must not

@@ -1,3 +1,4 @@
+import { POLICY_TYPES } from '../../auth/policy.ts'
 import { isSameResource } from '../../auth/resource.ts'
 import { expandVhost } from '../../auth/vhost-policies.ts'
 import { ALL_RIGHTS, RequestCode } from '../../protocol/frame/request-code.ts'
@@ -170,17 +171,26 @@ const revoke = deletion('acl', 'revoke', {
   async run(context, input) {
     const { cluster } = context
     const { resource, subject } = input
+    const kept = new Set<string>()
     const { brokers, names } = await changeUsers(context, input, {
       username: subject.replace(/^User:/i, ''),
       isRemoval: true,
       async applyTo(server) {
         const held = await currentRights(cluster, server, subject)
+        for (const { policy } of held.filter(
+          (right) => right.resource === resource && !POLICY_TYPES.some((type) => type === right.policy),
+        ))
+          kept.add(String(policy))
         const results: boolean[] = []
         for (const each of resource === undefined ? [undefined] : expandVhost(resource))
           results.push(await revokeAt(cluster, server, { subject, resource: each }, held))
         return results.includes(true)
       },
     })
+    for (const kind of kept)
+      context.warn(
+        `${subject} keeps its right of the kind ${kind} for ${resource}, which is no policy. Without --resource, this command removes it too`,
+      )
     const which = resource === undefined ? '' : ` for ${resource}`
     if (names === '')
       return nothingRemoved(cluster, input, `${subject} has no permissions${which} to remove.`)

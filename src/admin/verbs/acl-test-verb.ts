@@ -2,9 +2,9 @@ import { isMessagingType, parseResourcePattern, storedPatternText } from '../../
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { mergeListsOfServers, type Server } from '../cluster/ask-all.ts'
+import { namesrvsWithUsers } from '../cluster/namesrv-users.ts'
 import { oneOf, required, text } from '../option.ts'
 import { givenPassword } from '../password.ts'
-import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import { table, type Verb, verb } from '../verb.ts'
 import { brokerOptions } from './selection.ts'
 

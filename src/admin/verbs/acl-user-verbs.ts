@@ -58,7 +58,7 @@ const createUser = verb('acl', 'create-user', {
     const given = await givenPassword(context, input)
     const password = given ?? (input.external ? undefined : await typedPassword(context))
     if (password === undefined && !input.external)
-      throw new ClientError('invalidParameter', 'Missing password: give --password-file or --password.')
+      throw new ClientError('invalidParameter', 'Missing password: give one, or make the user external.')
     const user = {
       password,
       userType: input.type,

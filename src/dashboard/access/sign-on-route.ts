@@ -1,5 +1,5 @@
-import type { SignOnSettings } from '../../auth/identity.ts'
-import type { Clock, Logger, Random } from '../../base/host.ts'
+import type { Clock, Logger } from '../../base/host.ts'
+import type { Credentials } from '../../protocol/frame/signature.ts'
 import { type Exchange, sendJson } from '../exchange.ts'
 import { HttpError } from '../http-error.ts'
 import { jsonBytes, jsonObject } from '../json-body.ts'
@@ -7,7 +7,6 @@ import type { LoginAuthenticator } from './accounts.ts'
 import type { HttpRequester } from './http-requester.ts'
 import { cookieHeader, pendingSignOnHeader, pendingSignOnOf } from './session-cookie.ts'
 import type { Renewal, Sessions } from './sessions.ts'
-import { beginSignOn, finishSignOn, type Grant } from './sign-on.ts'
 
 export const SIGN_ON_ROUTE = 'sign-on'
 
@@ -16,12 +15,30 @@ const BODY_BYTES_MAX = 2048
 /** A token is renewed after this share of its lifetime. */
 const RENEWAL_SHARE = 0.75
 
+/** The provider's current token for a person. */
+export interface Grant {
+  readonly credentials: Credentials
+  readonly expiresMs: number
+  /** Gets the next token. Undefined if the provider gives no refresh token. */
+  readonly refresh: (() => Promise<Grant>) | undefined
+}
+
+/** The login at an identity provider. Its methods throw HttpError loginRequired, with the cause. */
+export interface SignOn {
+  /**
+   * @param callback the address to which the provider sends the browser back. The provider checks it
+   * @returns the provider's address, and a text that the browser must keep for `finish`
+   */
+  begin(callback: string): Promise<{ url: string; pending: string }>
+  /** Exchanges the code in the callback's query for a token. */
+  finish(pending: string, query: string): Promise<Grant>
+}
+
 interface SignOnParts {
   readonly clock: Clock
-  readonly random: Random
   readonly log: Logger
   readonly users: LoginAuthenticator
-  readonly signOn?: (() => SignOnSettings | undefined) | undefined
+  readonly signOn?: (() => SignOn | undefined) | undefined
 }
 
 /** The page starts a login at the identity provider with POST. The provider sends the browser back with GET. */
@@ -36,39 +53,31 @@ export class SignOnRoute {
 
   /** @throws HttpError */
   async respond(exchange: Exchange, visitor: HttpRequester, query: string): Promise<void> {
-    const settings = this.#parts.signOn?.()
-    if (!settings)
+    const provider = this.#parts.signOn?.()
+    if (!provider)
       throw new HttpError('notFound', 'No issuer in identityFile has an entry for the dashboard.')
     if (visitor.loginProblem !== undefined) throw new HttpError('tlsRequired', visitor.loginProblem)
-    if (exchange.method === 'POST') await this.#begin(settings, exchange, visitor)
-    else if (exchange.method === 'GET') await this.#finish(settings, exchange, visitor, query)
+    if (exchange.method === 'POST') await this.#begin(provider, exchange, visitor)
+    else if (exchange.method === 'GET') await this.#finish(provider, exchange, visitor, query)
     else throw new HttpError('wrongMethod', 'Use GET or POST.', { allow: 'GET, POST' })
   }
 
-  async #begin(settings: SignOnSettings, exchange: Exchange, visitor: HttpRequester): Promise<void> {
+  async #begin(provider: SignOn, exchange: Exchange, visitor: HttpRequester): Promise<void> {
     // Only the page knows its address behind a proxy.
     const { callback } = jsonObject(await jsonBytes(exchange, BODY_BYTES_MAX))
     if (typeof callback !== 'string' || !URL.canParse(callback))
       throw new HttpError('invalidParameter', 'Give the address of this route as callback.')
-    const { pending, url } = await beginSignOn(settings, this.#parts.random, callback)
+    const { pending, url } = await provider.begin(callback)
     sendJson(exchange, 200, { url }, pendingSignOnHeader(pending, visitor))
   }
 
-  async #finish(
-    settings: SignOnSettings,
-    exchange: Exchange,
-    visitor: HttpRequester,
-    query: string,
-  ): Promise<void> {
+  async #finish(provider: SignOn, exchange: Exchange, visitor: HttpRequester, query: string): Promise<void> {
     const { address } = visitor
     const pending = pendingSignOnOf(exchange, visitor)
     try {
       if (!pending)
         throw new HttpError('loginRequired', 'The login has taken too long. Open the dashboard again.')
-      const { credentials, renewal } = await this.#logIn(
-        await finishSignOn(settings, pending, query),
-        address,
-      )
+      const { credentials, renewal } = await this.#logIn(await provider.finish(pending, query), address)
       const cookie = cookieHeader(this.#sessions.open(credentials, address, renewal), visitor)
       sendJson(exchange, 303, {}, { ...cookie, location: '../../' })
     } catch (error) {

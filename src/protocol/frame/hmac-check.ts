@@ -1,4 +1,4 @@
-import { createHash, type Hash, hash, timingSafeEqual } from 'node:crypto'
+import { createHash, type Hash, hash } from 'node:crypto'
 import { ByteView, copyBytes, viewOf } from '../bytes/byte-view.ts'
 import { unescapeBetween, unescapeJson } from '../json/json-unescape.ts'
 
@@ -19,9 +19,10 @@ export class HmacCheck {
   readonly #innerBlock = new ByteView()
   readonly #outerBlock = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES)
   readonly #outerView = viewOf(this.#outerBlock)
-  readonly #digest = Buffer.alloc(DIGEST_BYTES)
   readonly #source = new ByteView()
   #end = 0
+  /** The secret whose padded keys begin the two blocks. */
+  #secret: string | undefined
   /** Streaming hash for input that overflows `#innerBlock`. It has consumed all input before that buffer's content. */
   #streamingHash: Hash | undefined
 
@@ -30,7 +31,14 @@ export class HmacCheck {
   }
 
   begin(secret: string): void {
+    if (secret !== this.#secret) this.#putKey(secret)
+    this.#end = BLOCK_BYTES
+    this.#streamingHash = undefined
+  }
+
+  #putKey(secret: string): void {
     const { buffer, view } = this.#innerBlock
+    this.#secret = secret
     for (let at = 0; at < BLOCK_BYTES; at += 4) view.setInt32(at, 0)
     if (buffer.write(secret) > BLOCK_BYTES) {
       buffer.fill(0, 0, BLOCK_BYTES)
@@ -41,8 +49,6 @@ export class HmacCheck {
       view.setInt32(at, word ^ 0x36363636, true)
       this.#outerView.setInt32(at, word ^ 0x5c5c5c5c, true)
     }
-    this.#end = BLOCK_BYTES
-    this.#streamingHash = undefined
   }
 
   add(source: Buffer, at: number, end: number): void {
@@ -54,6 +60,7 @@ export class HmacCheck {
     this.#streamingHash ??= createHash('sha1')
     this.#streamingHash.update(this.#bufferedInput()).update(source.subarray(at, end))
     this.#end = 0
+    this.#secret = undefined
   }
 
   /**
@@ -78,16 +85,19 @@ export class HmacCheck {
       ? this.#streamingHash.update(rest).digest('binary')
       : hash('sha1', rest, 'binary')
     putDigest(this.#outerBlock, BLOCK_BYTES, inner)
-    putDigest(this.#digest, 0, hash('sha1', this.#outerBlock, 'binary'))
-    return timingSafeEqual(this.#digest, given)
+    const digest = hash('sha1', this.#outerBlock, 'binary')
+    let difference = 0
+    for (let i = 0; i < DIGEST_BYTES; i++) difference |= digest.charCodeAt(i) ^ (given[i] as number)
+    return difference === 0
   }
 
   #hasRoom(bytes: number): boolean {
     return this.#end + bytes <= GATHERED_BYTES_MAX
   }
 
-  #bufferedInput(): Buffer {
-    return this.#innerBlock.buffer.subarray(0, this.#end)
+  #bufferedInput(): Uint8Array {
+    const { buffer, byteOffset } = this.#innerBlock.buffer
+    return new Uint8Array(buffer, byteOffset, this.#end)
   }
 }
 

@@ -61,7 +61,13 @@ export class Issuers implements TokenVerifier, IdentityProviders {
     if (!hasJwtForm(token)) throw new TokenRefused('it is not a signed JWT')
     const issuer = this.#issuerOf(token)
     if (!issuer) throw new TokenRefused('its claim iss is not the url of an issuer in identityFile')
-    return verifyToken(issuer, token, this.#parts.host.clock)
+    const verified = await verifyToken(issuer, token, this.#parts.host.clock)
+    for (const {
+      settings: { url, userPrefix },
+    } of this.#byUrl.values())
+      if (url !== issuer.settings.url && userPrefix !== '' && verified.name.startsWith(userPrefix))
+        throw new TokenRefused('its user name begins with the userPrefix of another issuer')
+    return verified
   }
 
   /** Fetches the keys, and starts to check the file for changes. */

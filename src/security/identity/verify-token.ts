@@ -2,6 +2,7 @@ import { errors, type JWTPayload, jwtVerify } from 'jose'
 import { claimOf, unverifiedPartOf } from '../../auth/identity.ts'
 import { EXPIRY_TOLERANCE_MS, TokenRefused, type VerifiedToken } from '../../auth/tokens.ts'
 import { isUsername } from '../../auth/user.ts'
+import { dateOf } from '../../base/host/date-of.ts'
 import type { Clock } from '../../base/host.ts'
 import type { IssuerSettings } from './identity-file.ts'
 import type { IssuerKeys } from './issuer-keys.ts'
@@ -34,7 +35,7 @@ export async function verifyToken(
         audience: settings.audience,
         requiredClaims: ['exp'],
         clockTolerance: EXPIRY_TOLERANCE_MS / 1000,
-        currentDate: new Date(clock.nowMs()),
+        currentDate: dateOf(clock),
       })
       return {
         ...identityIn(payload, settings),

@@ -74,17 +74,10 @@ function changeUser(port: AuthAdminPort, username: string, edit: UserEdit): Resp
   return port.directory.change([username], edit)?.then(() => ({})) ?? {}
 }
 
-/** After a change of a user, removes what the rules of features allow that user. */
-async function withRulesRevoked(
-  port: AuthAdminPort,
-  username: string,
-  isDeleted: boolean,
-  change: Response | Promise<Response>,
-): Promise<Response> {
-  const response = await change
+/** Removes what the rules of features allow a user. It comes first, so that a retry still finds the user's rights. */
+async function revokeRules(port: AuthAdminPort, username: string, isDeleted: boolean): Promise<void> {
   if (!port.isCopy(username))
     for (const feature of port.features()) await feature.revoke?.(username, isDeleted)
-  return response
 }
 
 function userHandlers(port: AuthAdminPort): HandlersByCode {
@@ -116,12 +109,12 @@ function userHandlers(port: AuthAdminPort): HandlersByCode {
       const change = decodeUserChange(request.body)
       return changeFor(request, change, (tables, username) => tables.users.update(username, change))
     },
-    [RequestCode.AUTH_DELETE_USER]: (request) => {
-      const username = usernameField(request)
+    [RequestCode.AUTH_DELETE_USER]: async (request) => {
+      const user = users.get(usernameField(request))
+      checkMayChange(senderOf(authority, request, request.peer), user)
       // Rules can exist for a name without a user, such as that of a certificate. They are not this request's.
-      const existed = users.get(username) !== undefined
-      const deleted = changeFor(request, {}, deleteUser)
-      return existed ? withRulesRevoked(port, username, true, deleted) : deleted
+      if (user) await revokeRules(port, user.username, true)
+      return changeFor(request, {}, deleteUser)
     },
     [RequestCode.AUTH_GET_USER]: (request) => {
       const user = users.get(usernameField(request))
@@ -164,7 +157,7 @@ function createRoleIfMissing({ users }: UserTables, name: string): void {
 }
 
 /** Removes the policy for one resource, or else all rights of a user or role. */
-function revoke(port: AuthAdminPort, request: Request): Response | Promise<Response> {
+async function revoke(port: AuthAdminPort, request: Request): Promise<Response> {
   const [subject, resource] = [request.text('subject'), request.optionalText('resource')]
   const type = parsePolicyType(request.optionalText('policyType'))
   const [name, isOfRole] = [holderOf(subject), roleOfSubject(subject) !== undefined]
@@ -173,7 +166,8 @@ function revoke(port: AuthAdminPort, request: Request): Response | Promise<Respo
   const hasOthers = user !== undefined && otherPoliciesOf(user, port.features()).length > 0
   // A catalogue gets the same request through each broker.
   const mayLack = port.directory.isInCatalogue || hasOthers
-  const changed = changeUser(port, name, (tables) => {
+  if (hasOthers) await revokeRules(port, name, false)
+  return changeUser(port, name, (tables) => {
     if (isOfRole && mayLack && !tables.users.get(name)) return
     existingHolderOf(tables, subject)
     const pattern = resource ? parseResourcePattern(resource) : undefined
@@ -181,7 +175,6 @@ function revoke(port: AuthAdminPort, request: Request): Response | Promise<Respo
     if (!mayLack || tables.acls.get(name)) tables.acls.delete(name, type, pattern)
     if (isOfRole && !tables.acls.get(name)) deleteUser(tables, name)
   })
-  return hasOthers ? withRulesRevoked(port, name, false, changed) : changed
 }
 
 function aclHandlers(port: AuthAdminPort): HandlersByCode {

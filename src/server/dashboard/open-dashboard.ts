@@ -9,6 +9,7 @@ import type { ServedDashboard } from '../http/served-dashboard.ts'
 import { accessRulesOf } from './access-rules.ts'
 import type { DashboardSource } from './dashboard-source.ts'
 import { exchangeOf } from './node-exchange.ts'
+import { signOnAt } from './sign-on.ts'
 import { WorkerRunner } from './worker-runner.ts'
 
 /** Opens the dashboard that is built into a server, with that server's users. */
@@ -47,7 +48,11 @@ export function connectDashboard(
     forget: (owner) => worker.forget(owner),
   }
   const dashboard = new Dashboard({
-    ...{ clock, log, random, version, rules, users, runner, signOn },
+    ...{ clock, log, random, version, rules, users, runner },
+    signOn() {
+      const settings = signOn?.()
+      return settings && signOnAt(settings, random)
+    },
     isReadOnly: config.dashboardMode === 'readOnly',
     idleMinutes: config.dashboardIdleMinutes,
     namesrv: () => access().namesrv,

@@ -38,6 +38,7 @@ export class RouteFinder implements Route, RoutingPass {
   hasPublisher = false
   login: VhostLogin | undefined
   wasPermitted = false
+  bypassesTopic = false
   isDelayed = false
   isAtomic = false
   outcome = 0
@@ -142,6 +143,7 @@ export class RouteFinder implements Route, RoutingPass {
     clearList(this.#pendingExchanges)
     this.message = NO_MESSAGE
     this.login = undefined
+    this.bypassesTopic = false
     this.outcome = 0
     this.forgetDecoded()
   }

@@ -55,7 +55,10 @@ export class VhostBindings {
     const queue = binding.kind === 'queue' ? this.#queues.get(binding.destination, actor) : undefined
     if (!queue) this.#exchanges.get(binding.destination)
     routingOf(source).checkBinding?.(binding)
-    if (this.#state.graph.find(row)) return false
+    if (this.#state.graph.find(row)) {
+      this.#state.parts.extension()?.bindingRepeated(this.#state.name, binding, actor)
+      return false
+    }
     const requester = { user: actor.user, isTransient: queue?.shape.lifetime === 'connection' }
     this.#state.parts.memory.admit('bindings', bindingBytesOf(binding.key, row[4]), requester)
     this.#admit(binding, actor)

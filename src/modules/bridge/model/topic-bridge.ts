@@ -94,7 +94,7 @@ export class TopicBridge implements VhostExtension, TimerFeature, UpgradeFeature
   claim(route: Route, { name, type }: ExchangeDefinition): 'also' | 'instead' | undefined {
     if (type === DELAYED_TYPE) return delayMsOf(route.headers) > 0 ? 'instead' : undefined
     if (!isTopicExchange(route.host, name)) return undefined
-    this.exchange.countMissingGrant(route)
+    this.exchange.decideBypass(route)
     return this.exchange.topicFor(route) || this.sessions.hasPermittedSubscriber(route.message)
       ? 'also'
       : undefined
@@ -141,6 +141,14 @@ export class TopicBridge implements VhostExtension, TimerFeature, UpgradeFeature
 
   checkBinding(host: string, binding: Binding, actor: Actor): void {
     if (isTopicExchange(host, binding.source)) this.exchange.admitBinding(binding, actor)
+  }
+
+  bindingRepeated(host: string, binding: Binding, actor: Actor): void {
+    if (isTopicExchange(host, binding.source)) this.exchange.unbarIfPermitted(binding, actor)
+  }
+
+  isBarred(binding: Binding): boolean {
+    return this.exchange.isBarred(binding)
   }
 
   bindingChanged(host: string, binding: Binding, isAdded: boolean): void {

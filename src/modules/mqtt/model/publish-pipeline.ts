@@ -1,3 +1,4 @@
+import { nameOfLoginKey } from '../../../auth/identity.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Broadcasts } from './broadcasts.ts'
@@ -129,7 +130,8 @@ export class PublishPipeline {
     const { hasMemory, retained, setup } = this.#parts
     if (retained.tree.get(name)) return undefined
     const hasRoom =
-      retained.count < setup.limits.retainedMax && hasMemory('retained', ENTRY_BYTES + name.length, { user })
+      retained.count < setup.limits.retainedMax &&
+      hasMemory('retained', ENTRY_BYTES + name.length, { user: nameOfLoginKey(user) })
     return hasRoom ? undefined : 'overLimit'
   }
 

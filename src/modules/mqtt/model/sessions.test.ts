@@ -167,7 +167,7 @@ describe('Sessions', () => {
     test.sessions.bridge = {
       mappings: [],
       bypasses: () => false,
-      deniableTopicOf: () => undefined,
+      isTopicDenied: () => false,
       topicNamedBy: () => undefined,
       topicFor: () => undefined,
       prepareFilters: () => undefined,

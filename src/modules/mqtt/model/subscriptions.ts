@@ -1,3 +1,4 @@
+import { nameOfLoginKey } from '../../../auth/identity.ts'
 import type { MessageLookup } from '../../../broker/queues/journal/message-lookup.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { type FeedParts, RetainedFeed } from './delivery/retained-feed.ts'
@@ -113,7 +114,7 @@ export class Subscriptions {
     const hasRoom =
       subscriptionCount < subscriptionsMax &&
       this.#parts.hasMemory('subscriptions', SUBSCRIPTION_BYTES + filter.length, {
-        user,
+        user: nameOfLoginKey(user),
         isTransient: !isStored,
       })
     if (hasRoom && !hasMoreLevels(withoutSharePrefix(filter), levelsMax)) return true

@@ -129,6 +129,8 @@ export class OpenSession implements InputOwner, VhostConnection {
   async updateSecret(password: string): Promise<void> {
     const { name, user } = this.permit.login
     const login = await this.terms.logIn({ user: name, password }, 'connection.update-secret')
+    // An ended login has skipped messages, so it must not come back.
+    if (!this.permit.login.isValid) return this.checkLogin()
     if (login?.name === name) this.permit.login = login
     else if (login || user?.token)
       throw new AmqpError('NOT_ALLOWED', 'the new secret must be a valid token of the same user')

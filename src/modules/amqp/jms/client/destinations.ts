@@ -61,13 +61,16 @@ export class Destinations {
     }
   }
 
-  /** If the first word of an `amq.topic` key names a RocketMQ or Kafka topic, checks the permission for that topic. */
-  admitTopicOf({ exchange, key }: ExchangeAndKey, action: 'Pub' | 'Sub'): void {
+  /**
+   * If the first word of an `amq.topic` key names a RocketMQ or Kafka topic, checks the permission for that topic.
+   * @param isApart whether the subscription or message has no contact with the topic
+   */
+  admitTopicOf({ exchange, key }: ExchangeAndKey, action: 'Pub' | 'Sub', isApart: boolean): void {
     const { host, parts, permit } = this.#session
     const [topic = ''] = key.split('.')
     const { extension } = parts.amqp.vhosts
     if (exchange !== 'amq.topic' || host.name !== '/' || !extension?.hasTopic(topic)) return
-    if (!extension.bypassesTopic(permit.login, topic, action)) permit.checkTopic(topic, action)
+    if (!isApart || !extension.bypassesTopic(permit.login, topic, action)) permit.checkTopic(topic, action)
   }
 
   isDeletedTemporary(destination: Destination): boolean {

@@ -84,16 +84,16 @@ export class SchedulerRequest {
     }
   }
 
-  #admit({ message }: ScheduledJob, isRemoval: boolean): void {
+  #admit({ mayReachTopic, message }: ScheduledJob, isRemoval: boolean): void {
     const { destinations, isEnded } = this.#session
     if (isEnded) throw new Refusal('unavailable', 'the connection has ended')
     const destination = destinationAt(message)
     destinations.admitReading(destination)
-    destinations.admitTopicOf(message, 'Sub')
+    destinations.admitTopicOf(message, 'Sub', !mayReachTopic)
     this.#session.permit.checkReadable(message)
     if (!isRemoval) return
     destinations.admitWriting(destination)
-    destinations.admitTopicOf(message, 'Pub')
+    destinations.admitTopicOf(message, 'Pub', !mayReachTopic)
   }
 
   #copyOf({ delayMs, message, ticket }: ScheduledJob): SendRequest['message'] {

@@ -143,14 +143,19 @@ export class Subscriptions {
 
   /** Finds a subscription, and checks the permissions for its topics, because a client id alone can be faked. */
   #find(named: Omit<SubscriptionName, 'isShared'>): Queue | undefined {
-    const { host, permit } = this.#session
+    const { host, parts, permit } = this.#session
     const queue = host.queues.find(this.#nameOf(named))
     if (!queue) return undefined
     const own = this.#bindingsTo(queue)
     if (own.length === 0) permit.require('read', 'queue', queue.name)
-    for (const { key, source } of [...own, ...host.bindings.to('queue', queue.name)]) {
+    for (const binding of [...own, ...host.bindings.to('queue', queue.name)]) {
+      const { key, source } = binding
       permit.checkSubscribe({ exchange: source, key })
-      this.#destinations.admitTopicOf({ exchange: source, key }, 'Sub')
+      this.#destinations.admitTopicOf(
+        { exchange: source, key },
+        'Sub',
+        parts.amqp.vhosts.extension?.isBarred(binding) === true,
+      )
     }
     return queue
   }

@@ -1,5 +1,6 @@
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import { hasDeny, type Policies } from '../../../../auth/policy.ts'
+import { GUEST } from '../../../../auth/vhost-accounts.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../types/definitions.ts'
 import { isList, isTable } from '../types/table.ts'
@@ -30,6 +31,7 @@ export class ReadFilter {
     const { user } = login
     // The connection of an ended login stays open until its next check.
     if (!user) return NOTHING
+    if (user.isSuper || user === GUEST) return undefined
     const { policies } = user
     const deniesKey =
       this.#vhost === DEFAULT_VHOST ? this.#parts.extension()?.denialTestFor(login, 'read') : undefined
@@ -51,7 +53,7 @@ export class ReadFilter {
 
   /** A dead letter has another exchange and key, and its earlier ones in the header `x-death`. */
   #hasOrigin(message: QueueMessage, matches: (exchange: unknown, key: unknown) => boolean): boolean {
-    if (matches(message.exchange, message.key)) return true
+    if ([message.key, ...message.moreKeys].some((key) => matches(message.exchange, key))) return true
     const deaths = this.#parts.formats.of(message.format).headersOf(message)['x-death']
     return (
       isList(deaths) &&

@@ -7,7 +7,7 @@ export interface TopicRight {
   /** The user whose policies decide. Empty if there is none. */
   readonly topicUser: string
   /** `missing`: no policy allows or denies it. It logs nothing. */
-  topicAccess(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied'
+  topicPermission(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied'
 }
 
 /** The client or tool that requests an operation. It owns the exclusive queues that it declares. */

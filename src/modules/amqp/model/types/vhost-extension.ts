@@ -27,6 +27,8 @@ export interface Route {
   readonly hasPublisher: boolean
   /** The login of the client that has just published the message. */
   readonly login: VhostLogin | undefined
+  /** Set by `VhostExtension.claim` if the message goes on without its topic, for which the client lacks a grant. */
+  bypassesTopic: boolean
   /** For a delayed message that is now due: whether its publisher was allowed to write to its topic. */
   readonly wasPermitted: boolean
   /** Whether the message waits for its `delayMs`. It then goes to no queue yet; other destinations are only checked. */
@@ -67,6 +69,10 @@ export interface VhostExtension {
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined
   /** Called right before a binding is added. Throws to refuse the binding. */
   checkBinding(host: string, binding: Binding, actor: Actor): void
+  /** Called when a client adds a binding that exists. */
+  bindingRepeated(host: string, binding: Binding, actor: Actor): void
+  /** Whether a binding of `amq.topic` gets no records of the topic that it names. */
+  isBarred(binding: Binding): boolean
   /** Called for each added or removed binding, also in a journal replay, but not when all definitions are reset. */
   bindingChanged(host: string, binding: Binding, isAdded: boolean): void
   /** Called on the leader when an exchange is deleted. */
@@ -91,6 +97,8 @@ export interface ScheduledJob {
   readonly ticket: number
   readonly dueMs: number
   readonly delayMs: number
+  /** Whether the message will be stored in the topic that its key names. */
+  readonly mayReachTopic: boolean
   readonly message: QueueMessage
 }
 

@@ -41,9 +41,10 @@ export class OpenWireConnection extends JmsConnection<ReplyToken> {
   protected handleFrame(): boolean {
     const splitter = this.splitter
     const { reader } = splitter
+    splitter.tokenBytes = this.parts.accounts.tokens?.loginBytes ?? 0
     // The size limit must not change in the middle of a frame.
-    if (splitter.restBytes === 0) splitter.tokenBytes = this.parts.accounts.tokens?.loginBytes ?? 0
-    splitter.bodyBytesMax = this.#state ? this.parts.broker.settings.maxMessageSize : 0
+    if (splitter.restBytes === 0)
+      splitter.bodyBytesMax = this.#state ? this.parts.broker.settings.maxMessageSize : 0
     if (!splitter.next()) return false
     const bytes = reader.end - reader.at
     if (this.#replies) this.#handle(reader.byte(), this.#replies)

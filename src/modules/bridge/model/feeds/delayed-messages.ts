@@ -84,9 +84,12 @@ export class DelayedMessages {
   }
 
   /** Reads a delayed send from its timer record. Returns undefined if it is cancelled or was never committed. */
-  readDelayedSend(record: RecordScan, topic: string): { ticket: number; message: QueueMessage } | undefined {
-    const { message, ticket } = this.sends.unwrap(this.#access.reader.originalOf(record))
-    return this.sends.isWanted(topic, ticket) ? { ticket, message: message.copy() } : undefined
+  readDelayedSend(
+    record: RecordScan,
+    topic: string,
+  ): { ticket: number; message: QueueMessage; mayReachTopic: boolean } | undefined {
+    const { mayReachTopic, message, ticket } = this.sends.unwrap(this.#access.reader.originalOf(record))
+    return this.sends.isWanted(topic, ticket) ? { ticket, mayReachTopic, message: message.copy() } : undefined
   }
 
   #storeTimer(due: Topic, message: QueueMessage, delayMs: number, isAtomic: boolean): void {

@@ -42,17 +42,20 @@ export class TopicExchange implements FeedConsumer {
   /** Returns the topic that stores a message published to `amq.topic`, if any. */
   topicFor(route: Route): Destination | undefined {
     const topic = this.#topicOf(route.message.key)
-    if (!topic || this.#bypasses(route, topic)) return undefined
+    if (!topic || route.bypassesTopic) return undefined
     if (route.hasPublisher) return topic
     if (this.#access.parts.settings.hasUsers && !route.wasPermitted) return undefined
     // There is no publisher to report a refusal to, so skip a topic that would refuse the message.
     return this.#access.writer.refusalOf(topic, route.plain) ? undefined : topic
   }
 
-  countMissingGrant(route: Route): void {
-    const topic = route.login && this.#topicOf(route.message.key)
-    if (route.login && topic && this.#bypasses(route, topic))
-      this.#rights.missingGrants.count(route.login, topic.name, 'Pub')
+  /** Lets a message go on without its topic if its publisher lacks the grant, and counts that. */
+  decideBypass(route: Route): void {
+    const { login, message } = route
+    const topic = login && !route.bypassesTopic ? this.#topicOf(message.key) : undefined
+    if (!login || !topic || !this.#rights.bypasses(login, topic.name, 'Pub')) return
+    route.bypassesTopic = true
+    this.#rights.missingGrants.count(login, topic.name, 'Pub')
   }
 
   /** Checks that a message can be stored. Call it only if a topic or an MQTT session gets the message. */
@@ -104,9 +107,7 @@ export class TopicExchange implements FeedConsumer {
   }
 
   bindingFilterFor(topic: string): BindingFilter {
-    const barred = this.#barredBindings.all
-    return (binding) =>
-      firstWordOf(binding.key) === topic && (barred.size === 0 || !barred.has(bindingIdOf(binding)))
+    return (binding) => firstWordOf(binding.key) === topic && !this.isBarred(binding)
   }
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
@@ -120,10 +121,12 @@ export class TopicExchange implements FeedConsumer {
 
   /** Checks a new binding's permission and prepares its topic's feed. Add the binding right after this call. */
   admitBinding(binding: Binding, actor: Actor): void {
-    const { mappings, settings } = this.#access.parts
+    const { mappings, settings, vhosts } = this.#access.parts
     const [name, topic] = [firstWordOf(binding.key), this.#topicOf(binding.key)]
     if (name === '*' || name === '#') return
-    if (topic && actor.login && this.#rights.bypasses(actor.login, name, 'Sub')) {
+    // An existing binding must keep its records, and this client must not join those who read them.
+    const hasRecords = !this.isBarred(binding) && vhosts.find(DEFAULT_VHOST)?.bindings.has(binding)
+    if (topic && !hasRecords && actor.login && this.#rights.bypasses(actor.login, name, 'Sub')) {
       this.#barredBindings.set(bindingIdOf(binding), true)
       this.#rights.missingGrants.count(actor.login, name, 'Sub')
       this.#feeds.prepare(name)
@@ -146,6 +149,16 @@ export class TopicExchange implements FeedConsumer {
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )
     this.#feeds.prepare(name)
+  }
+
+  isBarred(binding: Binding): boolean {
+    return this.#barredBindings.all.size > 0 && this.#barredBindings.all.has(bindingIdOf(binding))
+  }
+
+  /** Lets a barred binding get its topic's records from now on, if a client with the permission repeats it. */
+  unbarIfPermitted(binding: Binding, actor: Actor): void {
+    if (this.isBarred(binding) && actor.login?.topicPermission(firstWordOf(binding.key), 'Sub') === 'allowed')
+      this.admitBinding(binding, actor)
   }
 
   bindingChanged(binding: Binding, isAdded: boolean): void {
@@ -178,10 +191,6 @@ export class TopicExchange implements FeedConsumer {
 
   reset(): void {
     this.#bindingCounts.clear()
-  }
-
-  #bypasses({ login }: Route, { name }: Destination): boolean {
-    return login !== undefined && this.#rights.bypasses(login, name, 'Pub')
   }
 
   #topicOf(key: string): Destination | undefined {

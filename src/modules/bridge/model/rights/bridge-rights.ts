@@ -1,5 +1,6 @@
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import { nameOfLoginKey } from '../../../../auth/identity.ts'
+import type { Policies } from '../../../../auth/policy.ts'
 import { UNIFIED_RIGHTS } from '../../../../auth/roles.ts'
 import { runToEnd } from '../../../../base/steps.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
@@ -7,6 +8,7 @@ import { topicChange } from '../../../../broker/admin/definitions.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { MISSING_GRANTS_INFO, PENDING_DENIES_INFO } from '../../../../protocol/body/crossings.ts'
 import type { UpgradeRequest } from '../../../../protocol/body/upgrade-obstacles.ts'
+import { CLUSTER, ROLES_LEVEL } from '../../../../protocol/catalogue/cluster.ts'
 import { PROTECTED_NAME } from '../../../../protocol/model/kafka-settings.ts'
 import type { TopicRight } from '../../../amqp/model/types/clients.ts'
 import { DEFAULT_VHOST } from '../../../amqp/model/types/definitions.ts'
@@ -40,11 +42,15 @@ export class BridgeRights {
 
   /** Whether a client without the permission for a topic may go on without that topic, instead of being refused. */
   bypasses(client: TopicRight, topic: string, action: 'Pub' | 'Sub'): boolean {
-    return client.topicAccess(topic, action) === 'missing' && !this.#isProtected(topic)
+    return client.topicPermission(topic, action) === 'missing' && !this.#isProtected(topic)
   }
 
   denialTestFor(login: VhostLogin, action: 'read' | 'write'): DenialTest | undefined {
     return this.isInForce ? this.#denials.testFor(login, action) : undefined
+  }
+
+  isTopicDenied(policies: Policies, topic: string, ip: string): boolean {
+    return this.isInForce && this.#denials.isTopicDenied(policies, topic, ip)
   }
 
   toolInfo(): [string, string][] {
@@ -81,9 +87,12 @@ export class BridgeRights {
   }
 
   #isProtected(topic: string): boolean {
-    const { definitions, policies } = this.#broker
-    const { configs } = this.#access.ordinaryTopic(topic) ? policies.of(topic) : definitions.topic(topic)
-    return !this.isInForce || configs.get(PROTECTED_NAME)?.toLowerCase() === 'true'
+    const { catalogue, definitions, policies } = this.#broker
+    const isLocal = this.#access.ordinaryTopic(topic) !== undefined
+    // Another group marks its topics in its own upgrade, and the catalogue's level is raised after the last one.
+    if (!this.isInForce || (!isLocal && (catalogue.get(CLUSTER, '')?.level ?? 0) < ROLES_LEVEL)) return true
+    const { configs } = isLocal ? policies.of(topic) : definitions.topic(topic)
+    return configs.get(PROTECTED_NAME)?.toLowerCase() === 'true'
   }
 
   /** Names the consumers and MQTT sessions whose users have a Deny that does not follow the message yet. */

@@ -1,6 +1,5 @@
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
-import { topicAccess } from '../../../../auth/accesses.ts'
-import { hasDeny, isDenied } from '../../../../auth/policy.ts'
+import { decidingEntry, hasDeny, isDenied, type Policies } from '../../../../auth/policy.ts'
 import type { Principal } from '../../../../auth/principal.ts'
 import { VHOST_OPERATIONS } from '../../../../auth/vhost-policies.ts'
 import type { DenialTest } from '../../../amqp/model/types/vhost-extension.ts'
@@ -49,6 +48,19 @@ export class MessageDenials {
     return tests[action]
   }
 
+  /** A Deny with a pattern applies only to topics that exist, or `Topic:*` would stop all of `amq.topic` and MQTT. */
+  isTopicDenied(policies: Policies, name: string, ip: string): boolean {
+    const entry = decidingEntry(
+      policies,
+      { resource: { type: 'Topic', name }, anyOf: VHOST_OPERATIONS.read.anyOf },
+      ip,
+    )?.entry
+    return (
+      entry?.decision === 'Deny' &&
+      (entry.resource.kind === 'literal' || this.#access.destination(name) !== undefined)
+    )
+  }
+
   #compile(user: Principal, action: Action, ip: string): DenialTest | undefined {
     const { name, policies } = user
     const { anyOf } = VHOST_OPERATIONS[action]
@@ -63,8 +75,7 @@ export class MessageDenials {
     const ofMqtt = policies && hasDeny(policies, 'Mqtt', anyOf, ip) ? policies : undefined
     if (denials.length === 0 && !ofTopics && !ofMqtt) return undefined
     return (key) => {
-      const topic = ofTopics && this.#access.destination(firstWordOf(key))
-      if (topic && isDenied(ofTopics, topicAccess(topic.name, anyOf), ip)) return true
+      if (ofTopics && this.isTopicDenied(ofTopics, firstWordOf(key), ip)) return true
       if (denials.length === 0 && !ofMqtt) return false
       const name = nameOfRoutingKey(key)
       if (decidingRule(denials, action, name)) return true

@@ -39,7 +39,11 @@ export class MissingGrants {
   list(hasTopic: (name: string) => boolean): MissingGrant[] {
     const nowMs = this.#clock.monoMs()
     for (const [key, { action, client, lastMs, topic }] of this.#entries)
-      if (nowMs - lastMs > QUIET_MS || !hasTopic(topic) || client.topicAccess(topic, action) !== 'missing')
+      if (
+        nowMs - lastMs > QUIET_MS ||
+        !hasTopic(topic) ||
+        client.topicPermission(topic, action) !== 'missing'
+      )
         this.#entries.delete(key)
     return [...this.#entries.values()].map(({ action, count, topic, user }) => ({
       action,

@@ -1,3 +1,4 @@
+import type { Policies } from '../../../../auth/policy.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { isShort } from '../../../amqp/model/formats/head-limits.ts'
@@ -94,8 +95,8 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     return this.#rights.bypasses(permit, topic, action)
   }
 
-  deniableTopicOf(name: string): string | undefined {
-    return this.#rights.isInForce ? this.topicNamedBy(name)?.name : undefined
+  isTopicDenied(policies: Policies, name: string, ip: string): boolean {
+    return this.#rights.isTopicDenied(policies, firstLevelOf(name), ip)
   }
 
   filtersChanged(firstLevel: string): void {

@@ -115,8 +115,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
     )
       return true
     if (!this.#deniesSomeTopic(user)) return false
-    const topic = this.#accounts.bridge?.deniableTopicOf(name)
-    return topic !== undefined && user.denies?.(topicAccess(topic, ['Sub']), this.#source.ip) === true
+    return this.#accounts.bridge?.isTopicDenied(user.policies, name, this.#source.ip) === true
   }
 
   get deniesSomeTopic(): boolean {
@@ -129,7 +128,7 @@ export class DevicePermit implements BridgePermit, DeviceNames {
   }
 
   /** A Deny of `mqttTopicUser` counts as missing, because devices share that user only for their crossings. */
-  topicAccess(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied' {
+  topicPermission(topic: string, action: 'Pub' | 'Sub'): 'allowed' | 'missing' | 'denied' {
     if (this.topicRefusal(topic, action) === undefined) return 'allowed'
     return this.#principal?.denies?.(topicAccess(topic, [action]), this.#source.ip) ? 'denied' : 'missing'
   }

@@ -34,7 +34,7 @@ export const PERMIT_ALL: SessionPermit = {
   hasOpenTopics: false,
   deniesSomeTopic: false,
   topicUser: '',
-  topicAccess: () => 'allowed',
+  topicPermission: () => 'allowed',
   mayUseTopic: () => true,
   mayUseExchange: () => true,
 }
@@ -44,6 +44,6 @@ export const PERMIT_UNKNOWN: SessionPermit = {
   ...PERMIT_ALL,
   hasOpenTopics: true,
   mayUseTopic: () => false,
-  topicAccess: () => 'denied',
+  topicPermission: () => 'denied',
   mayUseExchange: (action) => action === 'read',
 }

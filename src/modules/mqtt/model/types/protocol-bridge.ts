@@ -1,3 +1,4 @@
+import type { Policies } from '../../../../auth/policy.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { BridgePermit } from './foreign.ts'
 import type { Qos } from './options.ts'
@@ -27,8 +28,8 @@ export interface ProtocolBridge {
   topicFor(name: string, permit: BridgePermit): { readonly name: string } | undefined
   /** Whether a client that lacks the permission for a log topic may use its name in MQTT all the same. */
   bypasses(permit: BridgePermit, topic: string, action: 'Pub' | 'Sub'): boolean
-  /** Returns the log topic whose Deny applies to the messages with this name. */
-  deniableTopicOf(name: string): string | undefined
+  /** Whether a Deny for the log topic in the first level of an MQTT topic name keeps its messages from a reader. */
+  isTopicDenied(policies: Policies, name: string, ip: string): boolean
   /** Looks up the log topics that new filters refer to, before the filters are added. @throws MqError busy */
   prepareFilters(filters: readonly string[]): void
   /** Called right before a subscription is added. @returns false to deny it */

@@ -1,4 +1,5 @@
 import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
+import { namesrvHasUsers } from '../../../../admin/cluster/namesrv-users.ts'
 import {
   type FileAcl,
   fetchAcl,
@@ -9,7 +10,6 @@ import {
   splitRightKey,
 } from '../../../../admin/cluster-file/acl-file.ts'
 import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
-import { namesrvHasUsers } from '../../../../admin/users/namesrv-users.ts'
 import { withSecret } from '../../../../admin/users/user-secret.ts'
 import { UserServers } from '../../../../admin/users/user-servers.ts'
 import { usernameOf } from '../../../../auth/acl-table.ts'

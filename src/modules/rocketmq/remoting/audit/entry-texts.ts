@@ -38,7 +38,7 @@ const SHOWN_FIELDS = [
   ...['consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly', 'retryMaxTimes', 'retryQueueNums'],
   ...['isForced', 'slaveAddress', 'successor', 'userType', 'userStatus', 'resource', 'policyType'],
   ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
-  ...['qos', 'retain'],
+  ...['roles', 'isExternal', 'qos', 'retain'],
   ...['type', 'queueType', 'kind', 'destination', 'bindingKey', 'arguments'],
   ...['clients', 'access', 'filter', 'prune'],
 ]
@@ -102,7 +102,9 @@ export function withoutKeys(entry: AuditEntry, isReadable: (topic: string) => bo
 
 function fieldDetails(fields: Readonly<Record<string, unknown>>, shown = SHOWN_FIELDS): string[] {
   const isPlain = (name: string): boolean =>
-    fields[name] !== undefined && fields[name] !== '' && typeof fields[name] !== 'object'
+    fields[name] !== undefined &&
+    fields[name] !== '' &&
+    (typeof fields[name] !== 'object' || name === 'roles')
   return [
     ...shown.filter(isPlain).map((name) => `${name}=${fields[name]}`),
     ...SECRET_FIELDS.filter(isPlain).map((name) => `${name}=${HIDDEN}`),

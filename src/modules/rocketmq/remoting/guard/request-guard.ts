@@ -1,6 +1,6 @@
 import type { AccessControl } from '../../../../access/access-control.ts'
 import { Caller, type CallerSource } from '../../../../access/caller.ts'
-import { hasJwtForm } from '../../../../auth/identity.ts'
+import { hasJwtForm, isTokenKey } from '../../../../auth/identity.ts'
 import type { Access } from '../../../../auth/policy.ts'
 import type { Principal } from '../../../../auth/principal.ts'
 import { senderOf } from '../../../../auth/request-sender.ts'
@@ -108,7 +108,8 @@ export class RequestGuard implements Guard {
 
   #checkActsAs(caller: Caller, user = ''): void {
     const { authority } = this.#parts.access
-    if (authority?.principal(user)?.isSuper && !caller.principal?.isSuper)
+    // The key of a login with a token can name any role.
+    if ((isTokenKey(user) || authority?.principal(user)?.isSuper) && !caller.principal?.isSuper)
       throw caller.deny(`User:${caller.user} is not a super user, so it cannot act for one`)
   }
 

@@ -31,7 +31,8 @@ const anyGroupRoutes = [
     )
     const settings = { ...(group === undefined && VHOST_SETTING_DEFAULTS), ...given }
     const isNew = await broker.feature(amqpModel).vhostDirectory.put(name, () => settings, group)
-    if (isNew && !login.mayEnter(name)) users.setPermission(login.name, fullPermission(name))
+    if (isNew && !login.mayEnter(name) && login.user?.token?.hasExternalUser !== false)
+      users.setPermission(login.name, fullPermission(name))
     await users.commit('live')
     return createdResponse(isNew)
   }),

@@ -1,27 +1,23 @@
 // The login at an identity provider: OpenID Connect's authorization code flow, with PKCE, state and nonce.
+
 import type * as Oidc from 'openid-client'
 import { claimOf, type SignOnSettings, unverifiedPartOf } from '../../auth/identity.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Random } from '../../base/host.ts'
-import { type Credentials, credentialsOfToken } from '../../protocol/frame/signature.ts'
-import { HttpError } from '../http-error.ts'
+import type { Grant, SignOn } from '../../dashboard/access/sign-on-route.ts'
+import { HttpError } from '../../dashboard/http-error.ts'
+import { credentialsOfToken } from '../../protocol/frame/signature.ts'
 
 const TIMEOUT_SECONDS = 10
 
-/** The provider's current token for a person. */
-export interface Grant {
-  readonly credentials: Credentials
-  readonly expiresMs: number
-  /** Gets the next token. Undefined if the provider gives no refresh token. */
-  readonly refresh: (() => Promise<Grant>) | undefined
+export function signOnAt(settings: SignOnSettings, random: Random): SignOn {
+  return {
+    begin: (callback) => beginSignOn(settings, random, callback),
+    finish: (pending, query) => finishSignOn(settings, pending, query),
+  }
 }
 
-/**
- * Starts a login.
- * @param callback the address to which the provider sends the browser back. The provider checks it
- * @returns the provider's address, and a text that the browser must keep for `finishSignOn`
- */
-export function beginSignOn(
+function beginSignOn(
   settings: SignOnSettings,
   random: Random,
   callback: string,
@@ -45,8 +41,7 @@ export function beginSignOn(
   })
 }
 
-/** Exchanges the code in the callback's query for a token. */
-export function finishSignOn(settings: SignOnSettings, pending: string, query: string): Promise<Grant> {
+function finishSignOn(settings: SignOnSettings, pending: string, query: string): Promise<Grant> {
   const [expectedState = '', expectedNonce = '', pkceCodeVerifier = '', callback = ''] = pending.split('.')
   return withProvider(settings, async (oidc, provider) => {
     const grantOf = (

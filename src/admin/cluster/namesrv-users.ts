@@ -2,7 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { FEATURE_LEVEL_SETTING, OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import type { BrokerAddress, Cluster } from './cluster.ts'
 
 /** Whether a NameServer has users of its own, instead of those of a broker in its process. */
 export async function namesrvHasUsers(cluster: Cluster, address: string): Promise<boolean> {
