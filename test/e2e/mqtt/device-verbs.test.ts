@@ -78,7 +78,7 @@ describe('the commands for devices', () => {
       await decide('dev/old'),
       /^true.*without the topic dev.*Sub.*,true.*without the topic dev.*Pub/,
     )
-    await cli.does('topic change dev --config ternmq.protected.name=true')
+    await cli.does('topic create dev --config ternmq.protected.name=true')
     assert.match(await decide('dev/old'), /^false needs Sub.*,false needs Pub for Topic:dev.*mqttTopicUser/)
     assert.match(await decide('old/up'), /^true.*,false needs Pub for Topic:dev/)
   })
