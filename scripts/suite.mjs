@@ -23,6 +23,7 @@ const SUITES = {
   tiering: 'dist/test/tiering/run.js',
   upgrade: 'dist/test/upgrade/run.js',
   monitoring: 'dist/test/monitoring/run.js',
+  keycloak: 'dist/test/keycloak/run.js',
   browser: 'dist/test/browser/run.js',
   terminal: 'test/terminal/run.mjs',
   mcp: 'test/mcp/run.mjs',

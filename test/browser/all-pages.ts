@@ -26,6 +26,7 @@ const pages: Readonly<Record<string, readonly [route: string, hasDialogs?: true]
   cluster: ['cluster'],
   users: ['users', true],
   policies: ['users?tab=policies'],
+  'device-rules': ['users?tab=devices'],
   'permission-test': ['users?tab=test'],
   audit: ['audit'],
   settings: ['settings'],

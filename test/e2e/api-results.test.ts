@@ -293,6 +293,10 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await change('session disconnect', { session })
     await change('session delete', { session })
     await change('retained delete', { topicFilter: topicName })
+    const rule = { access: 'read', filter: 'home/#', username: 'meter' }
+    await change('device add-rule', { ...rule, enforce: true })
+    await first('device rules')
+    await change('device delete-rule', rule)
     await change('binding delete', binding)
     await change('exchange delete', { exchange })
     await change('queue purge', { queue })

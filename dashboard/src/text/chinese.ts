@@ -20,6 +20,13 @@ export const chinese = {
   'Remove all': '全部移除',
   'This removes all policies, roles, permissions for virtual hosts and MQTT rules of {user}.':
     '这将移除 {user} 的所有策略、角色、虚拟主机权限和 MQTT 规则。',
+  'Add rule': '添加规则',
+  'Rules for devices': '设备规则',
+  'No rules were found.': '未找到规则。',
+  'For all clients. %u is the user name, and %c the client id.':
+    '适用于所有客户端。%u 为用户名，%c 为客户端 ID。',
+  'If this is the first rule, refuse everything that no rule allows.':
+    '如果这是第一条规则，则拒绝所有未被规则允许的操作。',
   '{broker} ({address}) needs new files for TLS.': '{broker}（{address}）需要更换 TLS 文件。',
   'A replica of {broker} ({address}) has a wrong clock.': '{broker} 的副本（{address}）时钟不准。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',

@@ -53,6 +53,7 @@ export const schemas = {
       needsLogin: booleanField('whether users exist'),
       isLoggedIn: booleanField('whether the cookie belongs to a session'),
       loginProblem: text('why no login is possible on this connection'),
+      hasSignOn: booleanField('whether people can log in at an identity provider'),
       isReadOnly: booleanField('whether changes are refused'),
       version: text('the version of TernMQ'),
       namesrv: texts('the NameServers. Empty before a login that is needed'),

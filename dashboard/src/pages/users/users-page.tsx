@@ -3,6 +3,7 @@ import { useSession } from '../../api/session.ts'
 import { Notice } from '../../parts/notice.tsx'
 import { Page, PageTabs } from '../../parts/page.tsx'
 import { t } from '../../text/language.ts'
+import { DeviceRules } from './device-rules.tsx'
 import { PermissionTest } from './permission-test.tsx'
 import { Policies } from './policies.tsx'
 import { Users } from './users.tsx'
@@ -24,6 +25,7 @@ export function UsersPage(): ReactNode {
         tabs={[
           { name: 'users', title: t('Users'), content: <Users /> },
           { name: 'policies', title: t('Policies'), content: <Policies /> },
+          { name: 'devices', title: t('Rules for devices'), content: <DeviceRules /> },
           { name: 'test', title: t('Test a permission'), content: <PermissionTest /> },
         ]}
       />

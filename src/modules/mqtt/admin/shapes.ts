@@ -50,6 +50,11 @@ export const sessionShapes = {
     ...undescribedFields(count, 'members', 'connected', 'backlog'),
   }),
   Disconnection: objectOf({ wasConnected: booleanField() }),
+  DeviceRule: objectOf({
+    clients: text('all, anonymous, or user and its name'),
+    access: text('read, write, readwrite or deny'),
+    filter: text('MQTT topics, with + and #'),
+  }),
   RetainedBranch: objectOf({
     topicName: text('with all levels above it'),
     branch: text('the name, followed by a slash if there are messages below it'),

@@ -2,12 +2,12 @@ import type { BrokerChoice, Cluster, Fields } from '../../../../admin/cluster/cl
 import { deletion } from '../../../../admin/deletion.ts'
 import { flag, type InputOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
 import { givenPassword, typedPassword } from '../../../../admin/password.ts'
-import { done, NothingDeletedError, table, type Verb, verb } from '../../../../admin/verb.ts'
+import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { listOptions, pageTable } from '../../../amqp/admin/commands/vhost-rows.ts'
-import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
+import { PATTERNS_SECTION, RULE_ACCESSES, sectionOf } from '../../model/devices/device-rules.ts'
 import { deviceCalls } from '../calls.ts'
 import { brokerOptions, changeDevices, queryDevices, versionRequirement } from './device-calls.ts'
 import { deviceImport } from './device-import.ts'
@@ -76,6 +76,8 @@ const deleteUser = deletion('device', 'delete-user', {
 const rulesVerb = verb('device', 'rules', {
   about: 'list the rules for MQTT topics',
   empty: 'No rules were found.',
+  api: { changes: false, rows: 'DeviceRule', record: 'ListSize' },
+  mcp: { about: 'The rules that allow or deny MQTT topics to devices.', paging: 'own' },
   needs: versionRequirement,
   options: { ...listOptions, ...brokerOptions },
   run: async (context, input) =>
@@ -87,24 +89,28 @@ const rulesVerb = verb('device', 'rules', {
 
 const addRule = verb('device', 'add-rule', {
   about: 'allow or deny MQTT topics',
+  api: { changes: true, record: 'DeviceRule' },
+  mcp: { about: 'Allows or denies MQTT topics to a device, or to all clients.' },
   needs: versionRequirement,
   positional: ['access', 'filter'],
   options: { ...ruleOptions, enforce: flag('confirm the first rule, which refuses all that no rule allows') },
   async run(context, input) {
     if (!input.all && /%[uc]/.test(input.filter)) context.warn('%u and %c are replaced only with --all')
     await changeDevices(context, deviceCalls.TERN_ADD_DEVICE_RULE, ruleFields(input))
-    return done('The rule was added.')
+    return done('The rule was added.', ruleRowOf(input))
   },
 })
 
 const deleteRule = deletion('device', 'delete-rule', {
   about: 'delete a rule for MQTT topics',
+  api: { changes: true, record: 'DeviceRule' },
+  mcp: { about: 'Deletes a rule for MQTT topics.' },
   needs: versionRequirement,
   positional: ['access', 'filter'],
   options: ruleOptions,
   async run(context, input) {
     if (await changeDevices(context, deviceCalls.TERN_DELETE_DEVICE_RULE, ruleFields(input)))
-      return done('The rule was deleted.')
+      return done('The rule was deleted.', ruleRowOf(input))
     throw new NothingDeletedError('notFound', `The rule "${input.access} ${input.filter}" does not exist.`)
   },
 })
@@ -126,6 +132,10 @@ function ruleFields({ all, anonymous, ...fields }: InputOf<typeof ruleOptions>):
   const chosen = Object.entries({ all, anonymous, user: fields.username }).filter(([, value]) => value)
   if (chosen.length === 1) return { ...fields, clients: chosen[0]?.[0] }
   throw new MqError('invalidParameter', 'Give exactly one of --username, --anonymous and --all.')
+}
+
+function ruleRowOf({ access, all, filter, username = '' }: InputOf<typeof ruleOptions>): Row {
+  return { clients: all ? PATTERNS_SECTION : sectionOf(username), access, filter }
 }
 
 export const deviceVerbs: readonly Verb[] = [
