@@ -20,7 +20,7 @@ export interface AccountAdmin {
   readonly authority: Authority
   /** Whether ACL policies are enforced. */
   readonly isAuthorizing: boolean
-  /** @throws MqError notSupported if a server that gets the users could not read `UNIFIED_RIGHTS` */
+  /** @throws MqError refused if a server that gets the users could not read `UNIFIED_RIGHTS` */
   readonly useUnifiedRights: () => void
   /** Batches the replication of user changes. Set only if users are replicated, which requires `haSecret`. */
   readonly copies: Pick<UserReplication, 'hold' | 'release'> | undefined

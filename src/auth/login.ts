@@ -35,27 +35,11 @@ export async function authenticate(rules: LoginRules, proof: LoginProof): Promis
   const { tokens } = authority
   if ('password' in proof && tokens?.isToken(proof.password)) return tokens.verify(proof.password)
   const user = authority.principal(proof.user)
-  if (
-    matchesWithoutScram(
-      user,
-      proof,
-      acceptsSaltedHash || (user?.hashes !== undefined && hasRoleOrPolicy(user)),
-    )
-  )
-    return user
+  if (matchesWithoutScram(user, proof, acceptsSaltedHash || user?.hasRoleOrPolicy === true)) return user
   if (!('password' in proof)) return undefined
   if (await matchesScram(rules, user, proof.password)) return user
   // This throws, and so tells the operator that the token has a foreign issuer.
   return tokens?.hasIssuers && hasJwtForm(proof.password) ? tokens.verify(proof.password) : undefined
-}
-
-/** Whether a user was given rights beside RabbitMQ's permissions, and they are enforced. A Deny is no right. */
-export function hasRoleOrPolicy(user: Principal | undefined): boolean {
-  if (user?.isUnrestricted !== false) return false
-  return (
-    user.roles !== undefined ||
-    [...(user.policies?.values() ?? [])].flat().some(({ decision }) => decision === 'Allow')
-  )
 }
 
 /** Returns the name that `certificateUser` takes from a client's certificate. */

@@ -63,6 +63,10 @@ export function isDenied(policies: Policies, { anyOf, resource }: Access, source
   return anyOf.some((action) => entryFor(policies, resource, action, sourceIp)?.entry.decision === 'Deny')
 }
 
+export function hasAllow(policies: Policies | undefined): boolean {
+  return [...(policies?.values() ?? [])].flat().some(({ decision }) => decision === 'Allow')
+}
+
 /** Whether there is a Deny of one of the actions for any resource of a type. */
 export function hasDeny(
   policies: Policies,

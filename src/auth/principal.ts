@@ -3,6 +3,7 @@ import {
   type Access,
   type Action,
   decidingEntry,
+  hasAllow,
   hasDeny,
   isAllowed,
   isDenied,
@@ -60,6 +61,8 @@ export interface Principal {
   readonly isUnrestricted?: boolean
   readonly grants?: VhostGrants | undefined
   readonly roles?: readonly string[] | undefined
+  /** Whether a user with RabbitMQ's hash was given a role or a policy that allows something, and they are enforced. */
+  readonly hasRoleOrPolicy?: boolean
   readonly token?: TokenLogin | undefined
   /** The policies of the user and its roles. The object stays until one changes. Undefined if there are none, or they are ignored. */
   readonly policies?: Policies | undefined
@@ -108,6 +111,11 @@ export class UserPrincipal implements Principal {
 
   get roles(): readonly string[] | undefined {
     return this.#user.roles
+  }
+
+  get hasRoleOrPolicy(): boolean {
+    const { isGranted = false, roles } = this.#user
+    return this.#acls !== undefined && (roles !== undefined || (isGranted && hasAllow(this.policies)))
   }
 
   get name(): string {

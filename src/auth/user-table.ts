@@ -101,6 +101,7 @@ export class UserTable {
     const traits = traitsOf({
       grants: given.grants ?? user.grants,
       roles: given.roles ?? user.roles,
+      isGranted: given.isGranted ?? user.isGranted,
       isExternal: given.isExternal ?? (secrets ? false : user.isExternal),
       userType: given.userType ?? user.userType,
       userStatus: given.userStatus ?? user.userStatus,

@@ -21,6 +21,8 @@ export interface User {
   readonly roles?: readonly string[]
   /** Set for a user without a password, who logs in with a token or a certificate. */
   readonly isExternal?: boolean
+  /** Set when a user with RabbitMQ's hash gets a policy. One from before 0.13.0 must not open further ports. */
+  readonly isGranted?: boolean
   /** Super users may do everything. */
   readonly userType: (typeof USER_TYPES)[number]
   readonly userStatus: (typeof USER_STATUSES)[number]
@@ -40,17 +42,21 @@ export type UserChange = {
 }
 
 /** The fields of a user that are stored and replicated without encryption. */
-export type UserTraits = Pick<User, 'grants' | 'isExternal' | 'roles' | 'userStatus' | 'userType'>
+export type UserTraits = Pick<
+  User,
+  'grants' | 'isExternal' | 'isGranted' | 'roles' | 'userStatus' | 'userType'
+>
 
 /** Leaves out what has its default, so that a user who needs no new feature is stored as in older releases. */
 export function traitsOf(given: UserChange): UserTraits & FastJsonObject {
-  const { grants, isExternal, roles = [], userStatus = 'enable', userType = 'Normal' } = given
+  const { grants, isExternal, isGranted, roles = [], userStatus = 'enable', userType = 'Normal' } = given
   return {
     userType,
     userStatus,
     ...(grants && { grants }),
     ...(roles.length > 0 && { roles }),
     ...(isExternal && { isExternal }),
+    ...(isGranted && { isGranted }),
   }
 }
 
@@ -61,6 +67,7 @@ export function readTraits(fields: JsonFields): UserTraits {
     ...readGrants(fields),
     roles: fields.texts('roles'),
     isExternal: fields.flag('isExternal', false),
+    isGranted: fields.flag('isGranted', false),
   })
 }
 

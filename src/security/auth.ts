@@ -156,6 +156,7 @@ export class Auth {
       ...{ ...this.accounts, initialUser },
       isCopy: (username) => this.#isReplicatedUser(username),
       clusterIds: () => this.view?.clusterIds ?? [],
+      allowsUnifiedRights: () => this.#allowsUnifiedRights(),
       features: () => this.#broker?.features ?? [],
       digest: () => copies?.digest(),
     })
@@ -178,15 +179,19 @@ export class Auth {
   }
 
   /** In a catalogue, all broker groups and NameServers get the users, so its level must allow the feature too. */
+  #allowsUnifiedRights(): boolean {
+    const { catalogue, store } = this.#broker ?? {}
+    const { level } = catalogue?.get(CLUSTER, '') ?? UNIFIED_RIGHTS
+    return level >= UNIFIED_RIGHTS.level && store?.features.allows(UNIFIED_RIGHTS) !== false
+  }
+
   #useUnifiedRights(): void {
-    const feature = UNIFIED_RIGHTS
-    const level = this.#broker?.catalogue.get(CLUSTER, '')?.level ?? feature.level
-    if (level < feature.level)
+    if (!this.#allowsUnifiedRights())
       throw new MqError(
-        'notSupported',
-        `roles, external users and policies for queues and MQTT need feature level ${feature.level} in the catalogue. Run: ternmq cluster upgrade`,
+        'refused',
+        `roles, external users and policies for queues and MQTT need feature level ${UNIFIED_RIGHTS.level}. Run: ternmq cluster upgrade`,
       )
-    this.#broker?.store.features.use(feature)
+    this.#broker?.store.features.use(UNIFIED_RIGHTS)
   }
 
   #isReplicatedUser(username = ''): boolean {

@@ -215,6 +215,52 @@ describe('an explicit Deny follows the message', () => {
     assert.deepEqual(texts, ['later', 'payroll'])
   })
 
+  it('into the topic of a stream, and into the pages of queue browse', async (t) => {
+    const site = await Site.start(t)
+    await site.run('topic create payroll --queues 1')
+    await site.run('acl grant User:ann Topic:*,Group:*,Cluster:* Sub,Get')
+    await site.run('acl grant User:ann Topic:payroll Sub,Get --decision Deny')
+    const [channel, send] = [await site.amqp('root'), await WRITERS.amqp?.(site)]
+    await channel.assertQueue('log', { arguments: { 'x-queue-type': 'stream' } })
+    await channel.assertQueue('all')
+    for (const queue of ['log', 'all']) await channel.bindQueue(queue, 'amq.topic', '#')
+    for (const key of ['payroll.a', 'news.a', 'payroll.b', 'news.b']) await send?.(key, key)
+    const ann = { accessKey: 'ann', secretKey: PASSWORD }
+    for (const { connect, protocol } of drivers.filter((each) =>
+      ['kafka', 'rocketmq'].includes(each.protocol),
+    )) {
+      const client = await connect(site.system.addressOf(protocol), ann)
+      const { text } = await client.receive(
+        protocol,
+        protocol === 'kafka' ? 'amq.stream.log' : 'amq%stream%log',
+      )
+      assert.equal(text, 'news.a')
+      await client.close()
+    }
+    const cli = new TestCli(site.system)
+    cli.credentials = ann
+    const keys = async (...words: string[]) =>
+      (await cli.rows<{ routingKey: string }>('queue', 'browse', 'all', ...words)).map(
+        ({ routingKey }) => routingKey,
+      )
+    assert.deepEqual(
+      [await keys(), await keys('--skip', '1', '--max', '1')],
+      [['news.a', 'news.b'], ['news.b']],
+    )
+  })
+
+  it('and stops an open consumer of a denied queue before the next message', async (t) => {
+    const site = await Site.start(t)
+    const [ann, root] = [await site.amqp('ann'), await site.amqp('root')]
+    await ann.assertQueue('jobs')
+    await ann.consume('jobs', () => assert.fail('it has got a message'), { noAck: true })
+    const closed = new Promise((resolve) => ann.on('close', resolve))
+    await site.run('acl grant User:ann Queue:jobs Sub --decision Deny')
+    root.sendToQueue('jobs', Buffer.from('one'))
+    await closed
+    assert.equal((await root.checkQueue('jobs')).messageCount, 1)
+  })
+
   it('so that AMQP sends no command to the devices that MQTT denies', async (t) => {
     const site = await Site.start(t)
     await site.run('device add-rule deny doors/# --username ann --enforce')
@@ -248,6 +294,7 @@ describe('a missing grant', () => {
         await site.problems(),
         /has not stored 1 message of ann[\s\S]*acl grant User:ann Topic:payroll Pub/,
       )
+      assert.match(await site.problems(), /has not delivered \d+ messages to ann/)
       await site.run('acl grant User:ann Topic:payroll Pub')
       await send?.('payroll', 'stored')
       await until(() => got.every((texts) => texts.length > 1))

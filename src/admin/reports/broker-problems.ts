@@ -291,7 +291,7 @@ function missingGrantProblems({ group, info }: BrokerSummary): Problem[] {
     const effect =
       action === 'Pub'
         ? `Topic ${topic} has not stored ${countText(count, 'message')} of ${who}`
-        : `Topic ${topic} does not deliver to ${countText(count, 'subscription')} of ${who}`
+        : `Topic ${topic} has not delivered ${countText(count, 'message')} to ${who}`
     const cause = user === '' ? 'the setting mqttTopicUser names no user' : `the user lacks ${action} for it`
     const then =
       action === 'Sub' ? ' After the grant, AMQP and JMS clients must bind or subscribe again.' : ''

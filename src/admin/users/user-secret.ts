@@ -15,7 +15,7 @@ export async function withSecret(
   address: string,
   listed: JsonFields,
 ): Promise<CopiedEntry> {
-  if (listed.has('password')) return { fields: listed, lacksSecret: false }
+  if (listed.has('password') || listed.has('isExternal')) return { fields: listed, lacksSecret: false }
   const username = listed.text('username', '')
   const { body } = await cluster.broker(address, RequestCode.AUTH_GET_USER, { username })
   const [fields = listed] = objectsOf(body, 'users')

@@ -1,6 +1,8 @@
+import { subjectOf } from '../../auth/acl-table.ts'
 import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { FastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -116,6 +118,8 @@ async function copyEntries(
     if (isOmitted) warn(`${name} is left out: it has only password hashes, which stay on ${from}`)
     return !isOmitted
   })
+  if (entries.some((listed) => listed.has('roles')))
+    warn('users with roles get their own policies too. ternmq acl copy-rights copies those of the roles')
   const rows: Row[] = []
   const make = async ({ address: target, brokerName }: BrokerAddress): Promise<boolean> => {
     pushAll(rows, await copyTo(cluster, entries, { from, source, to: brokerName, target }, codes))
@@ -144,7 +148,7 @@ async function copyTo(
     const name = listed.text(key, '')
     const isThere = (await cluster.broker(target, get, { [key]: name })).body.length > 0
     const { fields, lacksSecret } = await complete(cluster, source, listed)
-    if (lacksSecret && !isThere && !listed.flag('isExternal', false))
+    if (lacksSecret && !isThere)
       throw new ClientError(
         'notFound',
         `${from} does not return the secret of ${name}. Start it with superUsersReadSecrets=true and sign as a super user, or create the user on ${to} with ternmq acl create-user`,
@@ -153,8 +157,9 @@ async function copyTo(
   }
   const rows: Row[] = []
   for (const { fields, isThere, lacksSecret, name } of copies) {
-    const body = fastJsonBytes(fields.whole)
-    await cluster.broker(target, isThere ? update : create, { [key]: name }, body)
+    const { roles, ...withoutRoles } = fields.whole
+    await cluster.broker(target, isThere ? update : create, { [key]: name }, fastJsonBytes(withoutRoles))
+    if (roles) await copyRoles(cluster, name, roles, { source, target })
     rows.push({
       [key]: name,
       from,
@@ -164,6 +169,19 @@ async function copyTo(
     })
   }
   return rows
+}
+
+/** Copies the user's own policies first, because a role without their Deny would give more than at the source. */
+async function copyRoles(
+  cluster: Cluster,
+  username: string,
+  roles: FastJson,
+  { source, target }: Readonly<Record<'source' | 'target', string>>,
+): Promise<void> {
+  const subject = subjectOf(username)
+  const { body } = await cluster.broker(source, RequestCode.AUTH_GET_ACL, { subject })
+  if (body.length > 0) await cluster.broker(target, RequestCode.AUTH_CREATE_ACL, { subject }, body)
+  await cluster.broker(target, RequestCode.AUTH_UPDATE_USER, { username }, fastJsonBytes({ roles, username }))
 }
 
 const SECRET_NOT_COPIED_TEXT = 'not copied: the source needs superUsersReadSecrets=true'

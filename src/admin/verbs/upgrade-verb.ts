@@ -214,7 +214,12 @@ function fullDiskLines(plans: readonly UpgradePlan[]): string[] {
 
 function queueChangeLines(plans: readonly UpgradePlan[]): string[] {
   const lines = plans.flatMap(({ queueChanges = [] }) => queueChanges)
-  return lines.length === 0 ? [] : ['With the upgrade, the rules of these queues change:', ...lines]
+  const denied = plans.flatMap(({ pendingDenies }) =>
+    pendingDenies ? `With the upgrade, a Deny begins to withhold messages from: ${pendingDenies}.` : [],
+  )
+  return lines.length === 0
+    ? denied
+    : ['With the upgrade, the rules of these queues change:', ...lines, ...denied]
 }
 
 /** Describes the topic retention settings that take effect with the upgrade, the largest message losses first. */

@@ -1,5 +1,5 @@
 import { type Authority, currentUserOf } from '../../auth/authority.ts'
-import { authenticate, hasRoleOrPolicy } from '../../auth/login.ts'
+import { authenticate } from '../../auth/login.ts'
 import type { Principal } from '../../auth/principal.ts'
 import { ScramKeys } from '../../auth/scram-keys.ts'
 import { TokenRefused } from '../../auth/tokens.ts'
@@ -85,9 +85,8 @@ async function userOf(
 }
 
 /** A user that Kafka's or RabbitMQ's API has created needs a role, or with RabbitMQ's hash a policy. */
-function mayUseTools(user: Principal): boolean {
-  const { hashes, roles, token } = user
-  return token !== undefined || !hashes || ((hashes.salted ?? roles) !== undefined && hasRoleOrPolicy(user))
+function mayUseTools({ hashes, hasRoleOrPolicy = false, token }: Principal): boolean {
+  return token !== undefined || !hashes || hasRoleOrPolicy
 }
 
 function refusedToken({ message }: TokenRefused): HttpError {

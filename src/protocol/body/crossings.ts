@@ -12,6 +12,6 @@ export interface MissingGrant {
   readonly user: string
   readonly topic: string
   readonly action: 'Pub' | 'Sub'
-  /** The number of messages for `Pub`, and of subscriptions for `Sub`. */
+  /** The number of messages that have not crossed. Each subscription that misses one counts. */
   readonly count: number
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type AccountAdmin, checkMayChange } from '../../auth/account-admin.ts'
 import { holderOf, subjectOf, usernameOf } from '../../auth/acl-table.ts'
-import { type Acl, aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
+import { type Acl, aclJson, decodeAcl, hasAllow, parsePolicyType } from '../../auth/policy.ts'
 import { senderOf } from '../../auth/request-sender.ts'
 import { asLocalChange, asQuery, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
@@ -39,6 +39,7 @@ export interface AuthAdminPort extends AccountAdmin {
   readonly isCopy: (username?: string) => boolean
   /** The ids of the catalogues from which this server gets users. */
   readonly clusterIds: () => readonly string[]
+  readonly allowsUnifiedRights: () => boolean
   /** The features of the broker. Empty on a NameServer. */
   readonly features: () => readonly PasswordFeature[]
   /** Returns a digest of the replicated users (`UserReplication.digest`). Undefined without `haSecret`. */
@@ -186,6 +187,8 @@ function aclHandlers(port: AuthAdminPort): HandlersByCode {
     return changeUser(port, holderOf(subject), (tables, name) => {
       if (isOfRole && policies.size > 0) createRoleIfMissing(tables, name)
       tables.acls.put({ subject: subjectOf(existingHolderOf(tables, subject)), policies })
+      if (tables.users.get(name)?.hashes?.salted && hasAllow(policies) && port.allowsUnifiedRights())
+        tables.users.update(name, { isGranted: true })
     })
   }
   const shown = ({ policies, subject }: Acl): Acl => {

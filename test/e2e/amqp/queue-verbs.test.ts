@@ -282,7 +282,10 @@ describe('the commands for queues', () => {
       read: '^own|^in|amq.topic',
     })
     await put(system, 'topic-permissions/%2F/shop', { exchange: 'amq.topic', write: '^shop', read: '^shop' })
-    await cli.does('acl grant User:shop Cluster:* Get', 'topic create shopping')
+    await cli.does(
+      'acl grant User:shop Cluster:* Get',
+      'topic create shopping --config ternmq.protected.name=true',
+    )
     cli.credentials = { accessKey: 'shop', secretKey: 'shop-secret' }
     await cli.fails('queue move in.jobs --topic shopping --yes', /Topic:shopping.*Pub/)
     await cli.fails('queue move secret --topic shopping --yes', /queue 'secret'.*refused/)

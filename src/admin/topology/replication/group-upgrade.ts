@@ -27,6 +27,8 @@ export interface UpgradePlan extends UpgradeRequest {
   readonly adoptions: readonly RetentionChange[]
   /** One sentence for each AMQP or JMS queue whose behaviour the upgrade changes. */
   readonly queueChanges?: readonly string[]
+  /** Names the subscriptions from which a Deny begins to withhold messages. */
+  readonly pendingDenies?: string | undefined
   /** Set if the upgrade stops the broker from deleting messages to free disk space. */
   readonly fullDisk?: { readonly hasDeletedEarly: boolean } | undefined
 }
@@ -65,6 +67,7 @@ async function dryRunUpgrade(cluster: Cluster, plan: UpgradePlan): Promise<Upgra
   const fields = { level, isForTables, ignoresAbsent, isDryRun: true, adoptsRetention: true }
   const adoptions: RetentionChange[] = []
   const queueChanges: string[] = []
+  let pendingDenies: string | undefined
   try {
     for (;;) {
       const afterTopic = adoptions.at(-1)?.topic
@@ -76,11 +79,15 @@ async function dryRunUpgrade(cluster: Cluster, plan: UpgradePlan): Promise<Upgra
       const { hasDeletedEarly } = extFields
       const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
       pushAll(queueChanges, JSON.parse(extFields.queueChanges ?? '[]'))
-      const denied = extFields[PENDING_DENIES_INFO]
-      if (denied)
-        queueChanges.push(`A Deny for a topic or an MQTT topic begins to withhold messages from: ${denied}.`)
+      pendingDenies ??= extFields[PENDING_DENIES_INFO]
       if (page.length === 0)
-        return { ...plan, fullDisk, queueChanges, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
+        return {
+          ...plan,
+          fullDisk,
+          pendingDenies,
+          queueChanges,
+          ...(adoptions.length > 0 && { state: 'ready', adoptions }),
+        }
       pushAll(adoptions, page)
     }
   } catch (error) {

@@ -34,7 +34,8 @@ export function copyFilterOf(
   read: CopyRead,
 ): CopyFilter | undefined {
   const { group, next, topic, use } = read
-  const rights = permit && hasCopies(topic) ? permit.copyRights(use) : undefined
+  const rights =
+    permit && (hasCopies(topic) || owners.isGuardedStream(topic)) ? permit.copyRights(use) : undefined
   if (topic === SystemTopic.TIMER) return new CopyFilter(owners, rights ?? ALL_RIGHTS, false, next)
   if (!rights) return undefined
   const isOwn = group !== undefined && ownerIn(topic, group) !== undefined
@@ -104,6 +105,10 @@ export class CopyFilter implements MessageFilter {
 
   hides(record: RecordScan): boolean {
     if (isPrivateRecord(record)) return true
+    if (this.#owners.isGuardedStream(record.topic)) {
+      const origin = this.#owners.topicInKeyOf(record)
+      return origin !== undefined && this.#isDenied(origin)
+    }
     const owners = isRetryTopic(record.topic) ? this.#owners.ownersOf(record) : []
     if (!this.#isOwnRetryTopic && owners.length > 0 && !this.#mayReadRetry(record, owners)) return true
     return this.#rights.hasDeny && (originsOf(record, owners)?.some(this.#isDenied) ?? true)

@@ -1,9 +1,10 @@
 import type { Logger } from '../../../base/host.ts'
 import { setNewest } from '../../../base/newest.ts'
 import type { FormatFeature } from '../../../base/release.ts'
+import { TOPIC_RULES } from '../../../base/release.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
-import { popRetryTopicOf, popRetryTopicV2Of } from '../../../protocol/model/names.ts'
+import { PUBLIC_STREAM_PREFIX, popRetryTopicOf, popRetryTopicV2Of } from '../../../protocol/model/names.ts'
 import { ownerIn, possibleOwnersOf, type RetryOwner } from '../../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import { DeletionMarks } from '../../tables/metadata/deletion-marks.ts'
@@ -40,6 +41,17 @@ export class RetryOwners {
   constructor(parts: RetryOwnersParts) {
     this.#parts = parts
     this.#deletionMarks = new DeletionMarks(parts.store)
+  }
+
+  /** Whether a Deny follows messages into a topic, because it holds those of a stream. That begins with the upgrade. */
+  isGuardedStream(topic: string): boolean {
+    return topic.startsWith(PUBLIC_STREAM_PREFIX) && this.#parts.store.features.allows(TOPIC_RULES)
+  }
+
+  /** Returns the topic that the routing key of a stream's record names, if there is one. The key is its tag. */
+  topicInKeyOf(record: RecordScan): string | undefined {
+    const [name = ''] = propertyOf(record, PropertyName.TAGS)?.split('.', 1) ?? []
+    return this.#parts.topics.get(name)?.name
   }
 
   /** Returns a retry topic's users: the group with the whole name, and each group-topic pair that has offsets. */

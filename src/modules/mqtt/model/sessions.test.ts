@@ -167,6 +167,7 @@ describe('Sessions', () => {
     test.sessions.bridge = {
       mappings: [],
       bypasses: () => false,
+      countMissed: () => undefined,
       isTopicDenied: () => false,
       topicNamedBy: () => undefined,
       topicFor: () => undefined,

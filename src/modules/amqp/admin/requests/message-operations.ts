@@ -1,5 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
+import type { MessageTest } from '../../model/access/read-filter.ts'
 import { publishOne } from '../../model/access/vhost-publish.ts'
 import type { MessageProperties } from '../../model/types/message-format.ts'
 import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../model/types/outcome.ts'
@@ -32,17 +34,16 @@ export const messageOperations: VhostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBL
     const { queues } = adminRequest.broker
     const { countMax, skip } = rangeOf(request)
     const shownBytes = shownBytesOf(request)
-    const found = await queues.browse(queue, {
-      skip,
-      countMax: Math.min(countMax, MESSAGES_MAX),
-      bytesMax: PAGE_BYTES_MAX,
-    })
+    const range = { skip, countMax: Math.min(countMax, MESSAGES_MAX), bytesMax: PAGE_BYTES_MAX }
+    const { readable } = permit
+    const { found, total = queues.statusOf(queue).ready } = readable
+      ? await browseReadable((part) => queues.browse(queue, part), range, readable)
+      : { found: await queues.browse(queue, range) }
     const items: BrowsedMessage[] = []
     let bytes = 0
     for (const { isRedelivered, message: stored } of found) {
       // Check the size again: a decompressed body is larger than the queue engine has counted.
       if (bytes > PAGE_BYTES_MAX) break
-      if (permit.readable?.(stored) === false) continue
       const message = adminRequest.amqp.vhosts.formats.toDefaultFormat(stored)
       bytes += message.bodyBytes
       items.push({
@@ -53,7 +54,7 @@ export const messageOperations: VhostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBL
         ...contentOf(adminRequest.broker, message, shownBytes),
       })
     }
-    return { items, total: queues.statusOf(queue).ready }
+    return { items, total }
   },
 
   async TERN_PUBLISH(request, adminRequest) {
@@ -70,6 +71,23 @@ export const messageOperations: VhostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBL
     const missing = exchange === '' ? `no queue '${key}'` : `no binding of exchange '${exchange}' matches`
     throw new MqError('notFound', `${missing} in vhost '${host.name}', so the message was not stored`)
   },
+}
+
+/** Browses as if the queue had only the messages that the user may get. `total` is known at the queue's end. */
+async function browseReadable<Item extends { readonly message: QueueMessage }>(
+  browse: (part: typeof range) => Promise<readonly Item[]>,
+  range: Readonly<Record<'bytesMax' | 'countMax' | 'skip', number>>,
+  readable: MessageTest,
+): Promise<{ found: readonly Item[]; total?: number }> {
+  for (let [skip, seen] = [0, 0]; ; ) {
+    const page = await browse({ ...range, skip, countMax: MESSAGES_MAX })
+    if (page.length === 0) return { found: [], total: seen }
+    const own = page.filter(({ message }) => readable(message))
+    if (seen + own.length > range.skip)
+      return { found: own.slice(range.skip - seen).slice(0, range.countMax) }
+    skip += page.length
+    seen += own.length
+  }
 }
 
 function propertiesOf(request: Request): MessageProperties {

@@ -67,7 +67,9 @@ export class QueueReader implements Receiver {
 
   get accepts(): Receiver['accepts'] {
     const { order, session } = this.#owner
-    const readable = order.isBrowser ? session.permit.readable : session.permit.selectorFor(this.queue)
+    const readable = order.isBrowser
+      ? session.permit.readable
+      : session.permit.selectorFor(this.queue, this.destination?.kind === 'queue')
     const selects = this.#selects
     if (!readable || !selects) return readable ?? selects
     return (message, redeliveries) => readable(message) && selects(message, redeliveries)

@@ -9,7 +9,7 @@ import type { VhostParts } from '../vhost-state.ts'
 
 export type MessageTest = (message: QueueMessage) => boolean
 
-const NOTHING: MessageTest = () => false
+export const NOTHING: MessageTest = () => false
 
 /** Keeps messages from a user who may read their queue, but has a Deny for the exchange or topic that they came from. */
 export class ReadFilter {

@@ -12,7 +12,7 @@ import type { Table } from '../types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
 import type { VirtualHost } from '../virtual-host.ts'
-import type { MessageTest, ReadFilter } from './read-filter.ts'
+import { type MessageTest, NOTHING, type ReadFilter } from './read-filter.ts'
 
 const OPERATIONS = Object.keys(VHOST_OPERATIONS) as VhostOperation[]
 
@@ -86,8 +86,13 @@ export class VhostPermit {
       throw this.#refusal('read', 'exchange', message.exchange, `topic '${message.key}' in `)
   }
 
-  /** Returns the selector that leaves a consumer's withheld messages to the other consumers of a queue. */
-  selectorFor({ shape }: Queue): MessageTest | undefined {
+  /**
+   * Returns the selector that leaves a consumer's withheld messages to the other consumers of a queue. A consumer that
+   * has lost its permission gets nothing from now on, and is closed at the next tick.
+   * @param needsRead false for the queue of a JMS subscription, which needs no permission of its own
+   */
+  selectorFor({ name, shape }: Queue, needsRead = true): MessageTest | undefined {
+    if (needsRead && !this.may('read', 'queue', name)) return NOTHING
     return shape.lifetime === 'connection' ? undefined : this.readable
   }
 

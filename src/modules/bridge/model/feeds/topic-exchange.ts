@@ -3,7 +3,7 @@ import { JournaledMap } from '../../../../broker/queues/journaled-map.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { isShort } from '../../../amqp/model/formats/head-limits.ts'
 import type { BindingFilter } from '../../../amqp/model/route-finder.ts'
-import type { Actor } from '../../../amqp/model/types/clients.ts'
+import type { Actor, TopicRight } from '../../../amqp/model/types/clients.ts'
 import { type Binding, DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { REFUSED } from '../../../amqp/model/types/outcome.ts'
 import { textOf } from '../../../amqp/model/types/table.ts'
@@ -18,6 +18,9 @@ import { DefinitionKind } from '../types/bridge-parts.ts'
 import type { Destination } from '../types/other-groups.ts'
 import type { FeedConsumer, TopicFeeds } from './topic-feeds.ts'
 
+/** A login takes memory that no budget counts. */
+const BARRED_LOGINS_MAX = 1000
+
 export function isTopicExchange(host: string, exchange: string): boolean {
   return exchange === TOPIC_EXCHANGE && host === DEFAULT_VHOST
 }
@@ -31,6 +34,8 @@ export class TopicExchange implements FeedConsumer {
   readonly #bindingCounts = new Map<string, number>()
   /** Bindings that get no topic messages: their user may not read the topic, or might not when it was made. */
   readonly #barredBindings: JournaledMap<true>
+  /** Who has made each barred binding since the start, for the report of missing grants. */
+  readonly #barredLogins = new Map<string, TopicRight>()
 
   constructor(access: TopicAccess, feeds: TopicFeeds, rights: BridgeRights) {
     this.#rights = rights
@@ -107,7 +112,13 @@ export class TopicExchange implements FeedConsumer {
   }
 
   bindingFilterFor(topic: string): BindingFilter {
-    return (binding) => firstWordOf(binding.key) === topic && !this.isBarred(binding)
+    return (binding) => {
+      if (firstWordOf(binding.key) !== topic) return false
+      if (!this.isBarred(binding)) return true
+      const login = this.#barredLogins.get(bindingIdOf(binding))
+      if (login) this.#rights.missingGrants.count(login, topic, 'Sub')
+      return false
+    }
   }
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
@@ -127,17 +138,16 @@ export class TopicExchange implements FeedConsumer {
     // An existing binding must keep its records, and this client must not join those who read them.
     const hasRecords = !this.isBarred(binding) && vhosts.find(DEFAULT_VHOST)?.bindings.has(binding)
     if (topic && !hasRecords && actor.login && this.#rights.bypasses(actor.login, name, 'Sub')) {
-      this.#barredBindings.set(bindingIdOf(binding), true)
-      this.#rights.missingGrants.count(actor.login, name, 'Sub')
+      this.#bar(binding, actor)
       this.#feeds.prepare(name)
       return
     }
     try {
       actor.checkTopic(name, 'Sub')
-      this.#barredBindings.delete(bindingIdOf(binding))
+      this.#unbar(bindingIdOf(binding))
     } catch (error) {
       if (topic || !(error instanceof MqError) || error.kind !== 'noPermission') throw error
-      this.#barredBindings.set(bindingIdOf(binding), true)
+      this.#bar(binding, actor)
       return
     }
     const { spread } = this.#access
@@ -173,7 +183,7 @@ export class TopicExchange implements FeedConsumer {
       this.#barredBindings.all.size > 0 &&
       !this.#access.parts.vhosts.find(DEFAULT_VHOST)?.bindings.has(binding)
     )
-      this.#barredBindings.delete(bindingIdOf(binding))
+      this.#unbar(bindingIdOf(binding))
     this.#feeds.update(name)
   }
 
@@ -186,11 +196,23 @@ export class TopicExchange implements FeedConsumer {
         bindingIdOf,
       ),
     )
-    for (const key of this.#barredBindings.all.keys()) if (!kept.has(key)) this.#barredBindings.delete(key)
+    for (const key of this.#barredBindings.all.keys()) if (!kept.has(key)) this.#unbar(key)
   }
 
   reset(): void {
     this.#bindingCounts.clear()
+    this.#barredLogins.clear()
+  }
+
+  #bar(binding: Binding, { login }: Actor): void {
+    this.#barredBindings.set(bindingIdOf(binding), true)
+    if (login && this.#barredLogins.size < BARRED_LOGINS_MAX)
+      this.#barredLogins.set(bindingIdOf(binding), login)
+  }
+
+  #unbar(id: string): void {
+    this.#barredBindings.delete(id)
+    this.#barredLogins.delete(id)
   }
 
   #topicOf(key: string): Destination | undefined {

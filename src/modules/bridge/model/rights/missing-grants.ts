@@ -15,7 +15,7 @@ interface Entry extends MissingGrant {
   client: TopicRight
 }
 
-/** Counts the messages and subscriptions that have not crossed to or from a topic, for `cluster problems`. */
+/** Counts the messages that have not crossed to or from a topic, for `cluster problems`. */
 export class MissingGrants {
   readonly #clock: Clock
   readonly #entries = new Map<string, Entry>()

@@ -85,14 +85,19 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     }
     const name = this.topicNamedBy(filter)?.name
     if (name === undefined) return true
-    if (this.bypasses(permit, name, 'Sub')) this.#rights.missingGrants.count(permit, name, 'Sub')
-    else if (!permit.mayUseTopic(name, 'Sub')) return false
+    if (!this.bypasses(permit, name, 'Sub') && !permit.mayUseTopic(name, 'Sub')) return false
     this.#feeds.prepare(name)
     return true
   }
 
   bypasses(permit: BridgePermit, topic: string, action: 'Pub' | 'Sub'): boolean {
     return this.#rights.bypasses(permit, topic, action)
+  }
+
+  countMissed(permit: BridgePermit, name: string): void {
+    const topic = firstLevelOf(name)
+    if (!permit.hasOpenTopics && permit.topicPermission(topic, 'Sub') === 'missing')
+      this.#rights.missingGrants.count(permit, topic, 'Sub')
   }
 
   isTopicDenied(policies: Policies, name: string, ip: string): boolean {

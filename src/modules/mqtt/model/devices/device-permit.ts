@@ -99,9 +99,10 @@ export class DevicePermit implements BridgePermit, DeviceNames {
 
   /** Whether the client may get a message. Ask for each delivery: a filter can be wider than the permission. */
   mayReceive(topic: string, message: QueueMessage): boolean {
-    return (
-      this.may('read', topic) && mayReadOrigin(this, message) && !this.#isWithheld(topic, message.exchange)
-    )
+    if (!this.may('read', topic)) return false
+    if (mayReadOrigin(this, message)) return !this.#isWithheld(topic, message.exchange)
+    if (message.exchange === 'topic') this.#accounts.bridge?.countMissed(this, topic)
+    return false
   }
 
   /** Whether a Deny for a log topic or for `amq.topic` applies. `mqttTopicUser` counts only for foreign messages. */

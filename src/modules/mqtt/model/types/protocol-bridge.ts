@@ -28,6 +28,8 @@ export interface ProtocolBridge {
   topicFor(name: string, permit: BridgePermit): { readonly name: string } | undefined
   /** Whether a client that lacks the permission for a log topic may use its name in MQTT all the same. */
   bypasses(permit: BridgePermit, topic: string, action: 'Pub' | 'Sub'): boolean
+  /** Called when a record of a log topic is kept from a subscriber that may not read that topic. */
+  countMissed(permit: BridgePermit, name: string): void
   /** Whether a Deny for the log topic in the first level of an MQTT topic name keeps its messages from a reader. */
   isTopicDenied(policies: Policies, name: string, ip: string): boolean
   /** Looks up the log topics that new filters refer to, before the filters are added. @throws MqError busy */
