@@ -83,6 +83,12 @@ export class VhostLogin {
     return this.#currentRights() && this.#user
   }
 
+  /** Explains why the user may no longer use a virtual host. */
+  reasonForLeaving(vhost: string): string {
+    const ofToken = this.#user?.token?.current().refusal(this.caller.source.ip)
+    return ofToken ?? `user '${this.name}' is deleted or changed, or has lost its access to vhost '${vhost}'`
+  }
+
   get tags(): readonly string[] {
     return this.#currentRights()?.tags ?? []
   }

@@ -76,12 +76,13 @@ it('a person logs in at the provider, is named in the audit log, and is logged o
   const [olga, stranger] = [new Browser(), new Browser()]
   const callback = await olga.logInAtProvider(api, 'olga')
   const own = await stranger.logInAtProvider(api, 'sam')
-  assert.equal(
-    (await stranger.open(callback)).status,
-    401,
+  const placeOf = async (browser: Browser, url: string) => (await browser.open(url)).headers.get('location')
+  assert.match(
+    String(await placeOf(stranger, callback)),
+    /failed/,
     'a code counts only in the browser that asked for it',
   )
-  assert.deepEqual([(await olga.open(callback)).status, (await stranger.open(own)).status], [303, 303])
+  assert.deepEqual([await placeOf(olga, callback), await placeOf(stranger, own)], ['../../', '../../'])
   const create = (browser: Browser) => browser.open(`${api}topic/create`, JSON.stringify({ topic: 'orders' }))
   assert.deepEqual([(await create(stranger)).status, (await create(olga)).status], [403, 200])
   const { tokens } = provider.counts

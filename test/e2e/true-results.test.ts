@@ -277,7 +277,7 @@ it('a password comes from a file or a terminal, and only permissions that exist 
     assert.ok(await canLogIn(`süß ${form}`), form)
   }
   await expect(cli, 'acl update-user shop', 2, /Nothing to change/)
-  await expect(cli, 'acl grant shop Topic:x Pub', 1, /User:name, got "shop".*\n$/)
+  await expect(cli, 'acl grant shop Topic:x Pub', 1, /User:name or Role:name, got "shop".*\n$/)
   await cli.json('acl', 'grant', 'User:shop', 'Topic:orders', 'Pub')
   await expect(cli, 'acl revoke User:shop --resource Topic:oders --yes', 1, /no permissions for Topic:oders/)
   await expect(cli, 'acl revoke User:shp --yes', 1, /User:shp does not exist/)

@@ -10,12 +10,13 @@ import { connect as connectAmqp, credentials } from 'amqplib'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import { TestCertificate } from '#ternmq/security/test-kit/test-authority.ts'
 import { GUARDED, ROOT } from '../e2e/guarded.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
-import { PORTS } from './sites.ts'
+import { addressAt, PORTS } from './sites.ts'
 
 /** Returns a plain address that leads to a port over TLS, with a client certificate. */
 async function tunnelTo(t: TestContext, address: string, { cert, key }: TestCertificate): Promise<string> {
@@ -31,8 +32,24 @@ async function tunnelTo(t: TestContext, address: string, { cert, key }: TestCert
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-for (const certificateUser of ['CN', 'none'])
-  it(`certificateUser=${certificateUser} applies to all protocols [sweep]`, async (t) => {
+async function start(t: TestContext, place: string, settings: Record<string, string>) {
+  if (place === 'a single broker') {
+    const system = await TestSystem.start(t, { settings, onDisk: true })
+    return { cli: new TestCli(system), addressOf: (port: string) => system.addressOf(port) }
+  }
+  const group = await RaftGroup.startSteady(t, { ...settings, haSecret: 'the secret of the members' })
+  // Kafka's clients send only to the leader
+  const addressOf = (port: string) =>
+    addressAt((port === 'kafka' ? group.leader : group.follower)?.system, port)
+  return { cli: group.cli, addressOf }
+}
+
+for (const [certificateUser, place] of [
+  ['CN', 'a single broker'],
+  ['none', 'a single broker'],
+  ['CN', 'a Raft follower'],
+] as const)
+  it(`certificateUser=${certificateUser} applies to all protocols at ${place} [sweep]`, async (t) => {
     const [authority, folder] = [new TestCertificate('authority'), testFolder(t)]
     const own = new TestCertificate('localhost', authority)
     const files = {
@@ -44,8 +61,7 @@ for (const certificateUser of ['CN', 'none'])
     const paths = Object.fromEntries(Object.keys(files).map((name) => [name, join(folder, name)]))
     const { linePort: _, ...ports } = PORTS
     const settings = { ...GUARDED, ...ports, ...paths, tlsServerNeedClientAuth: 'optional', certificateUser }
-    const system = await TestSystem.start(t, { settings, onDisk: true })
-    const cli = new TestCli(system)
+    const { addressOf, cli } = await start(t, place, settings)
     cli.credentials = ROOT
     for (const line of [
       'topic create orders --queues 1',
@@ -60,14 +76,14 @@ for (const certificateUser of ['CN', 'none'])
       const isUser = name === 'app' && certificateUser === 'CN'
       for (const { connect, port, protocol, usesQueues } of others) {
         const send = async () => {
-          const client = await connect(await tunnelTo(t, system.addressOf(port ?? protocol), certificate))
+          const client = await connect(await tunnelTo(t, addressOf(port ?? protocol), certificate))
           await client.send(usesQueues ? 'jobs' : 'orders', 'x').finally(() => client.close())
         }
         await (isUser
           ? assert.doesNotReject(send, protocol)
           : assert.rejects(send, Refused, `${name} at ${protocol}`))
       }
-      const url = `amqp://${await tunnelTo(t, system.addressOf('amqp'), certificate)}`
+      const url = `amqp://${await tunnelTo(t, addressOf('amqp'), certificate)}`
       const external = async () => (await connectAmqp(url, { credentials: credentials.external() })).close()
       await (isUser ? external() : assert.rejects(external))
     }

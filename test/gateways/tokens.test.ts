@@ -282,8 +282,8 @@ it('the client and the commands need only a token, and the audit log names its u
   assert.match(await tested('Topic:orders'), /"isAllowed":false.*audience mapper/)
   const securityToken = await issuer.token({ sub: 'olga', roles: ['mq-ops'] })
   cli.credentials = { securityToken }
-  await run('acl create-user carl --password secret --type Super')
+  await run('acl create-user carl --password secret --roles admin')
   const entries = JSON.stringify(await run('broker audit'))
-  assert.match(entries, /"user":"olga"[^}]*carl/)
+  assert.match(entries, /"user":"olga"[^}]*carl[^}]*roles=admin/)
   assert.ok(!entries.includes(securityToken.slice(-20)))
 })

@@ -42,6 +42,11 @@ export function Login({
                 </Button>
               )}
               <ErrorNotice error={provider.error} />
+              {location.search === '?sign-on=failed' && provider.isIdle && (
+                <Notice tone="bad">
+                  {t('The single sign-on has failed. The log of the server has the cause.')}
+                </Notice>
+              )}
               <TextInput label={t('User')} autoComplete="username" required autoFocus {...text('user')} />
               <TextInput
                 label={t('Secret key')}

@@ -11,6 +11,7 @@ export const chinese = {
   '{broker} ({address}) has a problem with an identity provider.':
     '{broker}（{address}）的身份提供方有问题。',
   '{user} lacks a permission for the topic {topic}.': '{user} 缺少主题 {topic} 的权限。',
+  'The single sign-on has failed. The log of the server has the cause.': '单点登录失败。原因见服务器日志。',
   'Log in with single sign-on': '使用单点登录',
   'MQTT topic': 'MQTT 主题',
   Roles: '角色',

@@ -81,8 +81,10 @@ export class SignOnRoute {
       const cookie = cookieHeader(this.#sessions.open(credentials, address, renewal), visitor)
       sendJson(exchange, 303, {}, { ...cookie, location: '../../' })
     } catch (error) {
-      if (error instanceof HttpError) this.#parts.log.warn({ address, reason: error.message }, 'login failed')
-      throw error
+      if (!(error instanceof HttpError)) throw error
+      this.#parts.log.warn({ address, reason: error.message }, 'login failed')
+      // The page gets no text to show, because anyone could put one into a link.
+      sendJson(exchange, 303, { message: error.message }, { location: '../../?sign-on=failed' })
     }
   }
 

@@ -44,7 +44,7 @@ export function Users(): ReactNode {
             {
               title: t('Type'),
               key: 'type',
-              cell: ({ type }) => (type === 'Super' ? t('Super user') : t('Normal user')),
+              cell: typeTextOf,
             },
             { title: t('Roles'), key: 'roles', kind: 'long' },
             {
@@ -176,4 +176,9 @@ function takesRights({ status, type }: Partial<User>): boolean {
 function useDiffers(user: User | undefined): boolean {
   const rows = acrossBrokers(useVerb<User>('acl users').data?.rows ?? [])
   return rows.filter((row) => row.user === user?.user).length > 1
+}
+
+function typeTextOf({ isExternal, type }: User): string {
+  const text = type === 'Super' ? t('Super user') : t('Normal user')
+  return isExternal ? `${text} · ${t('External')}` : text
 }

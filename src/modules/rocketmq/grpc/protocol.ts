@@ -53,6 +53,7 @@ export const grpc: Protocol<typeof settings> = {
   listener: {
     what: 'gRPC',
     portSetting: 'grpcServerPort',
+    readsTls: true,
     addressSetting: 'advertisedGrpcAddress',
     modeSetting: 'grpcServerMode',
     usual: { port: 8081, holders: "another TernMQ (its grpcServerPort) or RocketMQ's proxy" },

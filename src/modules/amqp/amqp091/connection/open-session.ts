@@ -110,10 +110,7 @@ export class OpenSession implements InputOwner, VhostConnection {
 
   checkLogin(): void {
     const { login } = this.permit
-    if (!login.mayEnter(this.host.name))
-      this.forceClose(
-        `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
-      )
+    if (!login.mayEnter(this.host.name)) this.forceClose(login.reasonForLeaving(this.host.name))
   }
 
   tick(): void {

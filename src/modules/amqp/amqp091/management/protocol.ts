@@ -23,6 +23,7 @@ export const amqpManagement: Protocol<typeof settings> = {
   listener: {
     what: "the listener for RabbitMQ's management API",
     portSetting: 'amqpManagementPort',
+    readsTls: true,
     usual: { port: 15_672, holders: 'another TernMQ or RabbitMQ' },
     isLazy: true,
   },

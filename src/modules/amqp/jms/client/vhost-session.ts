@@ -131,10 +131,7 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
 
   tick(): void {
     const { login } = this.permit
-    if (!login.mayEnter(this.host.name))
-      this.forceClose(
-        `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
-      )
+    if (!login.mayEnter(this.host.name)) this.forceClose(login.reasonForLeaving(this.host.name))
     else if (this.permit.takeChange()) for (const consumer of this.consumers) consumer.checkPermissions()
   }
 

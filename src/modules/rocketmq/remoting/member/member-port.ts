@@ -79,15 +79,18 @@ export class MemberPort implements Router, Routing {
     if (!pipes.admit(client)) return
     if (leader === undefined || leader === 'self') pipes.closeSoon(client)
     else
-      leader.connect({ local: client.local, remote: client.remote }, (upstream) => {
-        if (upstream && leader === this.leader && !pipes.isClosed) {
-          upstream.write(first)
-          pipes.add(client, upstream, leader)
-        } else {
-          upstream?.destroy()
-          pipes.closeSoon(client)
-        }
-      })
+      leader.connect(
+        { local: client.local, remote: client.remote, ...(client.tls && { tls: client.tls }) },
+        (upstream) => {
+          if (upstream && leader === this.leader && !pipes.isClosed) {
+            upstream.write(first)
+            pipes.add(client, upstream, leader)
+          } else {
+            upstream?.destroy()
+            pipes.closeSoon(client)
+          }
+        },
+      )
   }
 
   disconnect(): void {

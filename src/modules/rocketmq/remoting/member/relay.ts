@@ -34,23 +34,26 @@ export class LeaderRelay {
     this.leader = leader
     this.#client = client
     this.#onChange = onChange
-    leader.connect({ local: client.local, remote: client.remote }, (connection) => {
-      if (!connection || this.#isClosed) {
-        connection?.destroy()
-        this.close()
-        return
-      }
-      const onClosed = (): void => this.close()
-      this.#upstream = new Upstream({ ...link, connection, onClosed }, client, (header, frame) =>
-        this.#received(header, frame),
-      )
-      // Send the client's reported source address again, because each leader verifies the proof of that address itself.
-      if (client.origin) {
-        const request = { ...originRequest(client.origin), opaque: 0, flag: ONEWAY_FLAG }
-        this.#upstream.send(encodeCommand(request, client.serializeType))
-      }
-      onChange()
-    })
+    leader.connect(
+      { local: client.local, remote: client.remote, ...(client.tls && { tls: client.tls }) },
+      (connection) => {
+        if (!connection || this.#isClosed) {
+          connection?.destroy()
+          this.close()
+          return
+        }
+        const onClosed = (): void => this.close()
+        this.#upstream = new Upstream({ ...link, connection, onClosed }, client, (header, frame) =>
+          this.#received(header, frame),
+        )
+        // Send the client's reported source address again, because each leader verifies the proof of that address itself.
+        if (client.origin) {
+          const request = { ...originRequest(client.origin), opaque: 0, flag: ONEWAY_FLAG }
+          this.#upstream.send(encodeCommand(request, client.serializeType))
+        }
+        onChange()
+      },
+    )
   }
 
   get isOpen(): boolean {
