@@ -4,6 +4,9 @@ import type { QueueRules } from './queue-rules.ts'
 /** A request that settles more deliveries than this does so with `QueueEngine.runInSlices`. */
 export const UNSLICED_DELIVERIES_MAX = 512
 
+/** The selector of a consumer that may get no message for now. A stream waits for it, and skips nothing. */
+export const NOTHING = (): boolean => false
+
 /** An unacknowledged message at a consumer. Only the first outcome counts, and none after its queue has ended. */
 export interface Delivery {
   /** Whether the message may have been delivered before. */

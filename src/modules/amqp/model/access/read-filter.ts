@@ -2,14 +2,13 @@ import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import { hasDeny, type Policies } from '../../../../auth/policy.ts'
 import { GUEST } from '../../../../auth/vhost-accounts.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { NOTHING } from '../../../../broker/queues/model/receiver.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../types/definitions.ts'
 import { isList, isTable } from '../types/table.ts'
 import type { DenialTest } from '../types/vhost-extension.ts'
 import type { VhostParts } from '../vhost-state.ts'
 
 export type MessageTest = (message: QueueMessage) => boolean
-
-export const NOTHING: MessageTest = () => false
 
 /** Keeps messages from a user who may read their queue, but has a Deny for the exchange or topic that they came from. */
 export class ReadFilter {

@@ -5,6 +5,7 @@ import { VHOST_OPERATIONS, type VhostOperation, type VhostResource } from '../..
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
+import { NOTHING } from '../../../../broker/queues/model/receiver.ts'
 import { destinationAt, isTemporary } from '../jms-message/destination.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
@@ -12,7 +13,7 @@ import type { Table } from '../types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
 import type { VirtualHost } from '../virtual-host.ts'
-import { type MessageTest, NOTHING, type ReadFilter } from './read-filter.ts'
+import type { MessageTest, ReadFilter } from './read-filter.ts'
 
 const OPERATIONS = Object.keys(VHOST_OPERATIONS) as VhostOperation[]
 

@@ -1,5 +1,10 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
+import {
+  type Delivery,
+  NOTHING,
+  type Receiver,
+  type Subscription,
+} from '../../../../broker/queues/model/receiver.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { Table } from '../../../amqp/model/types/table.ts'
@@ -42,7 +47,7 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
   }
 
   get credit(): number {
-    return this.#receiver.credit
+    return this.#receiver.accepts === NOTHING ? 0 : this.#receiver.credit
   }
 
   onRecord(record: RecordScan): void {
@@ -61,6 +66,10 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
 
   resume(): void {
     this.#tail.changed()
+  }
+
+  rescan(): void {
+    this.resume()
   }
 
   cancel(): void {
