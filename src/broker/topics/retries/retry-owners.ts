@@ -1,7 +1,6 @@
 import type { Logger } from '../../../base/host.ts'
 import { setNewest } from '../../../base/newest.ts'
-import type { FormatFeature } from '../../../base/release.ts'
-import { TOPIC_RULES } from '../../../base/release.ts'
+import { type FormatFeature, TOPIC_RULES } from '../../../base/release.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { PUBLIC_STREAM_PREFIX, popRetryTopicOf, popRetryTopicV2Of } from '../../../protocol/model/names.ts'

@@ -144,7 +144,6 @@ export class TopicExchange implements FeedConsumer {
     }
     try {
       actor.checkTopic(name, 'Sub')
-      this.#unbar(bindingIdOf(binding))
     } catch (error) {
       if (topic || !(error instanceof MqError) || error.kind !== 'noPermission') throw error
       this.#bar(binding, actor)
@@ -152,13 +151,13 @@ export class TopicExchange implements FeedConsumer {
     }
     const { spread } = this.#access
     if (spread?.isPartlyRead(name)) throw invalidRequest(spread.refuse(name))
-    if (!topic) return
     const reached = [settings.brokerName, ...(this.#access.others?.groupsOf(name) ?? [])]
-    if (mappings.get(name) || spread?.groupsOf(name).some((group) => !reached.includes(group)))
+    if (topic && (mappings.get(name) || spread?.groupsOf(name).some((group) => !reached.includes(group))))
       throw invalidRequest(
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )
-    this.#feeds.prepare(name)
+    this.#unbar(bindingIdOf(binding))
+    if (topic) this.#feeds.prepare(name)
   }
 
   isBarred(binding: Binding): boolean {
