@@ -259,7 +259,12 @@ describe('the secret of a user', () => {
     assert.match(error, /superUsersReadSecrets=true/)
     assert.doesNotMatch(error, /authenticationEnabled/)
     assert.match((await copy(closed, open, 'writer')).out, /not copied.*superUsersReadSecrets=true/)
+    const at = ({ settings }: GroupBroker, line: string) =>
+      cli.run(...line.split(' '), '-n', `127.0.0.1:${settings.namesrvPort}`)
+    await at(open, 'acl grant Role:limited Topic:payroll Sub --decision Deny')
+    await at(open, 'acl update-user shop --roles limited')
     assert.match((await copy(open, closed, 'shop')).out, /shop .* created/)
+    assert.match((await at(closed, 'acl list --subject Role:limited')).out, /Topic:payroll.*Deny/)
     const shop = new Tool(t, { accessKey: 'shop', secretKey: 'shop-secret' })
     assert.match(String((await shop.ask(closed.address, getWriter)).remark), /User:shop has no permission/)
   })

@@ -1,8 +1,8 @@
 import { subjectOf } from '../../auth/acl-table.ts'
+import { ROLE_PREFIX } from '../../auth/roles.ts'
 import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { FastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -118,8 +118,6 @@ async function copyEntries(
     if (isOmitted) warn(`${name} is left out: it has only password hashes, which stay on ${from}`)
     return !isOmitted
   })
-  if (entries.some((listed) => listed.has('roles')))
-    warn('users with roles get their own policies too. ternmq acl copy-rights copies those of the roles')
   const rows: Row[] = []
   const make = async ({ address: target, brokerName }: BrokerAddress): Promise<boolean> => {
     pushAll(rows, await copyTo(cluster, entries, { from, source, to: brokerName, target }, codes))
@@ -159,7 +157,7 @@ async function copyTo(
   for (const { fields, isThere, lacksSecret, name } of copies) {
     const { roles, ...withoutRoles } = fields.whole
     await cluster.broker(target, isThere ? update : create, { [key]: name }, fastJsonBytes(withoutRoles))
-    if (roles) await copyRoles(cluster, name, roles, { source, target })
+    if (roles) await copyRoles(cluster, name, fields.texts('roles'), { source, target })
     rows.push({
       [key]: name,
       from,
@@ -171,17 +169,24 @@ async function copyTo(
   return rows
 }
 
-/** Copies the user's own policies first, because a role without their Deny would give more than at the source. */
+/** Copies the policies of the user, and of the roles that the target lacks, first: each can have a Deny that limits the others. */
 async function copyRoles(
   cluster: Cluster,
   username: string,
-  roles: FastJson,
+  roles: readonly string[],
   { source, target }: Readonly<Record<'source' | 'target', string>>,
 ): Promise<void> {
-  const subject = subjectOf(username)
-  const { body } = await cluster.broker(source, RequestCode.AUTH_GET_ACL, { subject })
-  if (body.length > 0) await cluster.broker(target, RequestCode.AUTH_CREATE_ACL, { subject }, body)
-  await cluster.broker(target, RequestCode.AUTH_UPDATE_USER, { username }, fastJsonBytes({ roles, username }))
+  const policiesAt = async (address: string, subject: string): Promise<Buffer> =>
+    (await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject })).body
+  const subjects = [subjectOf(username)]
+  for (const role of roles)
+    if ((await policiesAt(target, ROLE_PREFIX + role)).length === 0) subjects.push(ROLE_PREFIX + role)
+  for (const subject of subjects) {
+    const body = await policiesAt(source, subject)
+    if (body.length > 0) await cluster.broker(target, RequestCode.AUTH_CREATE_ACL, { subject }, body)
+  }
+  const change = fastJsonBytes({ roles: [...roles], username })
+  await cluster.broker(target, RequestCode.AUTH_UPDATE_USER, { username }, change)
 }
 
 const SECRET_NOT_COPIED_TEXT = 'not copied: the source needs superUsersReadSecrets=true'
