@@ -61,7 +61,7 @@ export interface Principal {
   readonly isUnrestricted?: boolean
   readonly grants?: VhostGrants | undefined
   readonly roles?: readonly string[] | undefined
-  /** Whether a user with RabbitMQ's hash was given a role or a policy that allows something, and they are enforced. */
+  /** Whether a user with RabbitMQ's hash has a role, or was granted a policy at level 12, and they are enforced. */
   readonly hasRoleOrPolicy?: boolean
   readonly token?: TokenLogin | undefined
   /** The policies of the user and its roles. The object stays until one changes. Undefined if there are none, or they are ignored. */

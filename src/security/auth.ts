@@ -150,13 +150,18 @@ export class Auth {
     if (config.superUsersReadSecrets)
       host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
     const isAuthorizing = config.authorizationEnabled
-    this.accounts = { ...tables, authority, isAuthorizing, useUnifiedRights: () => this.#useUnifiedRights() }
+    this.accounts = {
+      ...tables,
+      authority,
+      isAuthorizing,
+      allowsUnifiedRights: () => this.#allowsUnifiedRights(),
+      useUnifiedRights: () => this.#useUnifiedRights(),
+    }
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ ...this.accounts, initialUser },
       isCopy: (username) => this.#isReplicatedUser(username),
       clusterIds: () => this.view?.clusterIds ?? [],
-      allowsUnifiedRights: () => this.#allowsUnifiedRights(),
       features: () => this.#broker?.features ?? [],
       digest: () => copies?.digest(),
     })

@@ -23,7 +23,10 @@ class Site {
 
   static async start(t: TestContext): Promise<Site> {
     const { linePort: _, ...ports } = PORTS
-    const site = new Site(t, await TestSystem.start(t, { settings: { ...GUARDED, ...ports } }))
+    const site = new Site(
+      t,
+      await TestSystem.start(t, { settings: { ...GUARDED, ...ports, amqpManagementPort: '0' } }),
+    )
     await site.run(`acl create-user ann --password ${PASSWORD}`)
     await site.run('acl grant User:ann Vhost:/,Mqtt:# All')
     return site
@@ -268,6 +271,35 @@ describe('an explicit Deny follows the message', () => {
     const send = await WRITERS.amqp?.(site, 'ann')
     await send?.('lamps', 'on')
     await assert.rejects(async () => send?.('doors', 'open'))
+  })
+})
+
+describe('revoking all rights', () => {
+  it('closes MQTT although all devices have a rule, but not a later grant of amq.topic', async (t) => {
+    const site = await Site.start(t)
+    await site.run('device add-rule readwrite news/# --all --enforce')
+    await site.run('acl revoke User:ann --yes')
+    await site.run('acl grant User:ann Vhost:/ All')
+    await assert.rejects(async () => (await WRITERS.mqtt?.(site, 'ann'))?.('news', 'refused'))
+    const texts: string[] = []
+    await READERS['AMQP queue']?.(site, 'ann', true, (text) => texts.push(text))
+    await (await WRITERS.amqp?.(site))?.('news', 'one')
+    await until(() => texts.includes('one'))
+  })
+
+  it('leaves no rule of a user that is then deleted, also by the API of RabbitMQ', async (t) => {
+    const site = await Site.start(t)
+    await site.run(`acl create-user bob --password ${PASSWORD}`)
+    await site.run('device add-rule readwrite news/# --all --enforce')
+    await site.run('device add-rule write doors/# --username bob')
+    await site.run('acl revoke User:ann --yes')
+    await site.run('acl delete-user ann --yes')
+    const response = await fetch(`http://${site.system.addressOf('amqpManagement')}/api/users/bob`, {
+      method: 'DELETE',
+      headers: { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` },
+    })
+    assert.equal(response.status, 204)
+    assert.doesNotMatch(JSON.stringify(await site.run('device rules')), /ann|bob/)
   })
 })
 

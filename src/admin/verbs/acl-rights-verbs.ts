@@ -172,6 +172,7 @@ const revoke = deletion('acl', 'revoke', {
     const { cluster } = context
     const { resource, subject } = input
     const kept = new Set<string>()
+    let hadRules = false
     const { brokers, names } = await changeUsers(context, input, {
       username: subject.replace(/^User:/i, ''),
       isRemoval: true,
@@ -181,6 +182,7 @@ const revoke = deletion('acl', 'revoke', {
           (right) => right.resource === resource && !POLICY_TYPES.some((type) => type === right.policy),
         ))
           kept.add(String(policy))
+        hadRules ||= held.some(({ decision, policy }) => policy === 'Device' && decision === 'Allow')
         const results: boolean[] = []
         for (const each of resource === undefined ? [undefined] : expandVhost(resource))
           results.push(await revokeAt(cluster, server, { subject, resource: each }, held))
@@ -190,6 +192,10 @@ const revoke = deletion('acl', 'revoke', {
     for (const kind of kept)
       context.warn(
         `${subject} keeps its right of the kind ${kind} for ${resource}, which is no policy. Without --resource, this command removes it too`,
+      )
+    if (hadRules && resource === undefined)
+      context.warn(
+        `if the MQTT rules come from mqttAclFile, change that file too: its next import gives ${subject} its topics back`,
       )
     const which = resource === undefined ? '' : ` for ${resource}`
     if (names === '')

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type AccountAdmin, checkMayChange } from '../../auth/account-admin.ts'
+import { type AccountAdmin, checkMayChange, markGranted } from '../../auth/account-admin.ts'
 import { holderOf, subjectOf, usernameOf } from '../../auth/acl-table.ts'
-import { type Acl, aclJson, decodeAcl, hasAllow, parsePolicyType } from '../../auth/policy.ts'
+import { type Acl, aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
 import { senderOf } from '../../auth/request-sender.ts'
 import { asLocalChange, asQuery, type RequestDeclarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
@@ -19,7 +19,7 @@ import type { UserEdit } from '../../auth/user-directory.ts'
 import { deleteUser, type UserTables } from '../../auth/user-entries.ts'
 import { hasMessagingEntry } from '../../auth/vhost-policies.ts'
 import { MqError } from '../../base/errors.ts'
-import type { PasswordFeature } from '../../broker/tables/lifecycle/password-feature.ts'
+import { type PasswordFeature, revokeFeatureRules } from '../../broker/tables/lifecycle/password-feature.ts'
 import { ignoredChange } from '../../protocol/frame/ignored-change.ts'
 import type { HandlersByCode, Request, Response } from '../../protocol/frame/request.ts'
 import { ALL_RIGHTS, HAS_ROLES, INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
@@ -39,7 +39,6 @@ export interface AuthAdminPort extends AccountAdmin {
   readonly isCopy: (username?: string) => boolean
   /** The ids of the catalogues from which this server gets users. */
   readonly clusterIds: () => readonly string[]
-  readonly allowsUnifiedRights: () => boolean
   /** The features of the broker. Empty on a NameServer. */
   readonly features: () => readonly PasswordFeature[]
   /** Returns a digest of the replicated users (`UserReplication.digest`). Undefined without `haSecret`. */
@@ -75,10 +74,8 @@ function changeUser(port: AuthAdminPort, username: string, edit: UserEdit): Resp
   return port.directory.change([username], edit)?.then(() => ({})) ?? {}
 }
 
-/** Removes what the rules of features allow a user. It comes first, so that a retry still finds the user's rights. */
 async function revokeRules(port: AuthAdminPort, username: string, isDeleted: boolean): Promise<void> {
-  if (!port.isCopy(username))
-    for (const feature of port.features()) await feature.revoke?.(username, isDeleted)
+  if (!port.isCopy(username)) await revokeFeatureRules(port.features(), username, isDeleted)
 }
 
 function userHandlers(port: AuthAdminPort): HandlersByCode {
@@ -164,7 +161,7 @@ async function revoke(port: AuthAdminPort, request: Request): Promise<Response> 
   const [name, isOfRole] = [holderOf(subject), roleOfSubject(subject) !== undefined]
   const user = resource ? undefined : port.users.get(name)
   if (user?.roles) checkMayChange(senderOf(port.authority, request, request.peer), user)
-  const hasOthers = user !== undefined && otherPoliciesOf(user, port.features()).length > 0
+  const hasOthers = !isOfRole && user !== undefined && otherPoliciesOf(user, port.features()).length > 0
   // A catalogue gets the same request through each broker.
   const mayLack = port.directory.isInCatalogue || hasOthers
   if (hasOthers) await revokeRules(port, name, false)
@@ -187,8 +184,7 @@ function aclHandlers(port: AuthAdminPort): HandlersByCode {
     return changeUser(port, holderOf(subject), (tables, name) => {
       if (isOfRole && policies.size > 0) createRoleIfMissing(tables, name)
       tables.acls.put({ subject: subjectOf(existingHolderOf(tables, subject)), policies })
-      if (tables.users.get(name)?.hashes?.salted && hasAllow(policies) && port.allowsUnifiedRights())
-        tables.users.update(name, { isGranted: true })
+      markGranted(port, tables, name, policies)
     })
   }
   const shown = ({ policies, subject }: Acl): Acl => {

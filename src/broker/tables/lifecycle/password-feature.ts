@@ -27,3 +27,12 @@ export interface PasswordFeature extends BrokerFeature {
 export function passwordTablesOf(features: readonly PasswordFeature[]): PasswordTable[] {
   return features.flatMap(({ passwords }) => passwords ?? [])
 }
+
+/** Removes what the rules of features allow a user. Call it first, so that a retry still finds the user's rights. */
+export async function revokeFeatureRules(
+  features: readonly PasswordFeature[],
+  username: string,
+  isDeleted: boolean,
+): Promise<void> {
+  for (const feature of features) await feature.revoke?.(username, isDeleted)
+}

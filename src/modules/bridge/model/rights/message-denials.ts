@@ -3,7 +3,7 @@ import { decidingEntry, hasDeny, isDenied, type Policies } from '../../../../aut
 import type { Principal } from '../../../../auth/principal.ts'
 import { VHOST_OPERATIONS } from '../../../../auth/vhost-policies.ts'
 import type { DenialTest } from '../../../amqp/model/types/vhost-extension.ts'
-import { decidingRule, NO_RULES, rulesIn, sectionOf } from '../../../mqtt/model/devices/device-rules.ts'
+import { decidingRule, NO_RULES, ownDenialsIn, sectionOf } from '../../../mqtt/model/devices/device-rules.ts'
 import type { DeviceTables } from '../../../mqtt/model/devices/device-tables.ts'
 import { nameOfRoutingKey } from '../../../mqtt/model/types/foreign.ts'
 import { firstWordOf, type TopicAccess } from '../topics/topic-access.ts'
@@ -67,8 +67,7 @@ export class MessageDenials {
     const { passwords, rules } = this.#devices
     const hasOwnRules =
       !user.isSuper && user.token?.hasExternalUser !== false && passwords.get(name) === undefined
-    const ownRules = hasOwnRules ? rulesIn(rules.get(sectionOf(name))) : NO_RULES
-    const denials = ownRules.filter(({ access }) => access === 'deny')
+    const denials = hasOwnRules ? ownDenialsIn(rules.get(sectionOf(name))) : NO_RULES
     // A publish to a topic has its own check.
     const ofTopics =
       action === 'read' && policies && hasDeny(policies, 'Topic', anyOf, ip) ? policies : undefined

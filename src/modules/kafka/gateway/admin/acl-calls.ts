@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { AccountAdmin } from '../../../../auth/account-admin.ts'
+import { type AccountAdmin, markGranted } from '../../../../auth/account-admin.ts'
 import { subjectOf, usernameOf } from '../../../../auth/acl-table.ts'
 import type { Action, Policies } from '../../../../auth/policy.ts'
 import { isRole, roleOfSubject } from '../../../../auth/roles.ts'
@@ -171,12 +171,14 @@ class AclCall {
   /** @param isNew whether to create an external user, for the holder of a token */
   #apply(username: string, edit: (before: Policies) => Policies, isNew = false): Promise<void> | undefined {
     if (isNew) this.#accounts.useUnifiedRights()
-    return this.#accounts.directory.change([username], ({ acls, users }) => {
+    return this.#accounts.directory.change([username], (tables) => {
+      const { acls, users } = tables
       const before = acls.get(username) ?? NO_POLICIES
       const policies = edit(before)
       if (isNew && !users.get(username)) users.create(username, { isExternal: true })
       // Skip unchanged policies: tools resend all their ACLs, and each change sends all users to the replicas.
       if (!isDeepStrictEqual(policies, before)) acls.replace(username, policies)
+      markGranted(this.#accounts, tables, username, edit(NO_POLICIES))
     })
   }
 

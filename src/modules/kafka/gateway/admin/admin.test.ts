@@ -91,6 +91,7 @@ async function secured(t: TestContext) {
     copies,
     directory,
     isAuthorizing: true,
+    allowsUnifiedRights: () => true,
     useUnifiedRights: () => undefined,
   }
   kafka.test.topic('a')

@@ -15,6 +15,9 @@ export const PATTERNS_SECTION = 'all'
 
 export const NO_RULES: readonly DeviceRule[] = []
 
+/** What `acl revoke` adds to deny a user all MQTT topics. `+/#` matches the same as `#`, and tells it from an operator's rule. */
+export const REVOCATION_RULES = ['deny +/#', 'deny $SYS/#']
+
 const SPECIAL_CHARACTERS = /[+#/]/
 
 export function sectionOf(user: string): string {
@@ -36,6 +39,13 @@ export function rulesIn(section: string | undefined): readonly DeviceRule[] {
       filter: line.slice(line.indexOf(' ') + 1),
     }))
     .sort((one, other) => Number(other.access === 'deny') - Number(one.access === 'deny'))
+}
+
+/** Returns the denials of a stored section without `REVOCATION_RULES`, which only stand for a missing grant. */
+export function ownDenialsIn(section: string | undefined): readonly DeviceRule[] {
+  const denials = rulesIn(section).filter(({ access }) => access === 'deny')
+  const others = denials.filter((rule) => !REVOCATION_RULES.includes(ruleLine(rule)))
+  return denials.length - others.length < REVOCATION_RULES.length ? denials : others
 }
 
 /** @throws MqError invalidParameter if a device's user name is invalid */

@@ -13,7 +13,14 @@ import type { ListedRight, PasswordFeature } from '../../../../broker/tables/lif
 import { KeyedTable, type TableSpec } from '../../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../../broker/tables/metadata/table-codec.ts'
 import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../../../protocol/catalogue/access-kinds.ts'
-import { PATTERNS_SECTION, ruleLine, rulesIn, sectionOf } from './device-rules.ts'
+import {
+  ownDenialsIn,
+  PATTERNS_SECTION,
+  REVOCATION_RULES,
+  ruleLine,
+  rulesIn,
+  sectionOf,
+} from './device-rules.ts'
 
 const ENTRIES_MAX = 250_000
 const ENTRIES_PER_COMMIT = 500
@@ -30,9 +37,6 @@ const RULE_ACTIONS = {
   readwrite: ['Pub', 'Sub'],
   deny: ['Pub', 'Sub'],
 } as const
-
-/** `#` does not match the topics that begin with `$`. */
-const DENY_ALL = ['deny #', 'deny $SYS/#']
 
 const codec = jsonEntries<string>({ read: (fields) => fields.text('text'), write: (text) => ({ text }) })
 
@@ -240,8 +244,8 @@ export class DeviceTables implements PasswordFeature {
     const isOpen =
       !isDeleted && rulesIn(this.rules.get(PATTERNS_SECTION)).some(({ access }) => access !== 'deny')
     return this.rules.change(sectionOf(username), (text) => {
-      const denials = rulesIn(text).filter(({ access }) => access === 'deny')
-      return [...new Set([...denials.map(ruleLine), ...(isOpen ? DENY_ALL : [])])].join('\n') || undefined
+      const lines = [...ownDenialsIn(text).map(ruleLine), ...(isOpen ? REVOCATION_RULES : [])]
+      return [...new Set(lines)].join('\n') || undefined
     })
   }
 

@@ -15,6 +15,7 @@ import {
   type VhostPermission,
 } from '../../../../../auth/vhost-grants.ts'
 import { MqError } from '../../../../../base/errors.ts'
+import { revokeFeatureRules } from '../../../../../broker/tables/lifecycle/password-feature.ts'
 import { amqpModel } from '../../../model/amqp-model.ts'
 import type { ManagementTarget } from './target.ts'
 import type { Credential, ShownUser } from './user-json.ts'
@@ -121,8 +122,8 @@ export class UserEditor {
   }
 
   /** Deletes users: all of them, or none if one is refused. */
-  delete(given: readonly string[]): Promise<void> | undefined {
-    const { accounts } = this.#target
+  async delete(given: readonly string[]): Promise<void> {
+    const { accounts, broker } = this.#target
     const names = new Set(given.filter((name) => this.#grantsOf(name)))
     for (const name of names) if (!this.#mayOverwrite(name)) throw otherProtocolUserError(name)
     if ((accounts.hasOnlyGuest || accounts.isEnforced) && this.all().every(({ name }) => names.has(name)))
@@ -130,7 +131,8 @@ export class UserEditor {
         'invalidParameter',
         'the last user cannot be deleted, because guest could then log in. Add another user first',
       )
-    return accounts.tables.directory.change([...names], deleteUser)
+    for (const name of names) await revokeFeatureRules(broker.features, name, true)
+    await accounts.tables.directory.change([...names], deleteUser)
   }
 
   #shownHashOf(name: string): SaltedHash | undefined {
