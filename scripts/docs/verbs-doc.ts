@@ -1,3 +1,4 @@
+import { declaredWord, verbAliases } from '#ternmq/admin/cli/standard-verbs.ts'
 import type { Option } from '#ternmq/admin/option.ts'
 import type { Verb } from '#ternmq/admin/verb.ts'
 import { nouns } from '#ternmq/server/commands.ts'
@@ -31,6 +32,19 @@ export function verbsDoc(): string {
     ...Object.entries(mainCommands).map(([name, example]) => `| \`${example}\` | ${aboutOf(name)} |`),
     '',
     'The tables below list all commands. Each accepts `-n`, `--context` and `--json` too. Commands marked with ! ask for confirmation, or require `--yes`. [Command line](../tools/cli.md) describes these options.',
+    '',
+    '## Aliases',
+    '',
+    'The HTTP API and MCP have only the names on the right.',
+    '',
+    '| command | same as |',
+    '|---|---|',
+    ...Object.entries(verbAliases).flatMap(([noun, aliases]) =>
+      Object.entries(aliases).map(([name, { narrowed, of }]) => {
+        const flag = narrowed ? ` --${flagName(narrowed.by)}` : ''
+        return `| \`${noun} ${name}\` | \`${declaredWord(noun)} ${of}${flag}\` |`
+      }),
+    ),
     '',
     '## Without a noun',
     '',

@@ -4,12 +4,14 @@ import type { VerbContext } from './verb.ts'
 
 const FILE_BYTES_MAX = 64 * 1024
 
+type Inputs = Pick<VerbContext, 'askSecret' | 'readParts'>
+
 /**
  * The password of `--password` or `--password-file`. Undefined if neither is given.
  * @throws MqError invalidParameter, notFound
  */
 export async function givenPassword(
-  context: VerbContext,
+  context: Inputs,
   {
     password,
     passwordFile,
@@ -25,14 +27,14 @@ export async function givenPassword(
  * Prompts for a password twice, as the user cannot see a typo. Undefined without a terminal.
  * @throws MqError invalidParameter
  */
-export async function typedPassword({ askSecret }: VerbContext): Promise<string | undefined> {
+export async function typedPassword({ askSecret }: Inputs): Promise<string | undefined> {
   const password = await askSecret('Password: ')
   if (password === undefined) return undefined
   if (requireNonEmpty(password) === (await askSecret('Repeat it: '))) return password
   throw invalidParameterError('The passwords differ. Nothing was changed.')
 }
 
-async function passwordIn({ readParts }: VerbContext, path: string): Promise<string> {
+async function passwordIn({ readParts }: Inputs, path: string): Promise<string> {
   let content = Buffer.alloc(0)
   for await (const part of readParts(path)) {
     content = Buffer.concat([content, part])

@@ -54,7 +54,7 @@ describe('help', () => {
   }
 
   it('of ternmq lists all nouns below their headings, also those that start a server [sweep]', async (t) => {
-    const help = await helpOf(t, ['--help'])
+    const help = await helpOf(t, ['help', 'all'])
     assert.match(help, /RocketMQ, Kafka, RabbitMQ, ActiveMQ and MQTT/)
     const groups = new Map(
       help.split(/\n\n/).map((group) => {
@@ -64,7 +64,10 @@ describe('help', () => {
     )
     assert.deepEqual(groups.get('Servers:'), ['start', 'namesrv', 'broker', 'mqshutdown', 'dashboard', 'mcp'])
     const listed = [...(groups.get('Cluster commands:') ?? []), ...(groups.get('RocketMQ only:') ?? [])]
-    assert.deepEqual(listed, Object.keys(nouns))
+    assert.deepEqual(
+      listed,
+      Object.keys(nouns).flatMap((noun) => (noun === 'acl' ? [noun, 'user'] : noun)),
+    )
     assert(groups.get('Shortcuts:')?.includes('doctor'))
     assert.match(help, /\nternmq --help-all shows all settings/)
     assert.equal(await helpOf(t, ['--help-all']), await helpOf(t, ['start', '--help-all']))

@@ -2,6 +2,7 @@ import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '#ternmq/admin/cli/commands.ts'
 import type { CliEnvironment } from '#ternmq/admin/cli/environment.ts'
+import { declaredWord } from '#ternmq/admin/cli/standard-verbs.ts'
 import { calledWord } from '#ternmq/admin/cli/words.ts'
 import { reachWith } from '#ternmq/admin/reach.ts'
 import type { ModuleTools, Verb } from '#ternmq/admin/verb.ts'
@@ -111,11 +112,12 @@ export class TestCli {
           ...(side === 'source' ? this.sourceCredentials : this.credentials),
         })),
       storeTool: async () => storeTool(realHost(new FaultLog())),
-      connect: async (namesrv, origin, side) => {
+      connect: async (namesrv, origin, side, login) => {
         const client = await connectAs(origin, {
           namesrv,
           ...(this.host && { host: this.host }),
           ...(this.tls && { tls: this.tls }),
+          ...(login?.user && login.password && { accessKey: login.user, secretKey: login.password }),
           ...(side ? this.sourceCredentials : this.credentials),
         })
         const ask = client.admin.ask.bind(client.admin)
@@ -132,7 +134,7 @@ export class TestCli {
       },
     }
     // as the program does, because adding all verbs takes longer than most commands
-    const word = calledWord(words)
+    const word = declaredWord(calledWord(words))
     const called = word === 'completion' ? all : all.filter(({ name, noun }) => (noun || name) === word)
     addAdminCommands(program, environment, called, (code) => {
       exitCode = code

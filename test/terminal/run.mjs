@@ -20,6 +20,7 @@ const socket = `ternmq-${process.pid}`
 /** All commands that print tables, fields, a progress bar or help. */
 const commands = [
   '--help',
+  'help all',
   'topic create --help',
   'topic list --groups',
   'topic route orders',

@@ -3,9 +3,11 @@ import { MqError } from '../../base/errors.ts'
 import { flagOf, type Option as VerbOption } from '../option.ts'
 import type { Verb } from '../verb.ts'
 import { addContexts } from './context-commands.ts'
-import { namesrvOf } from './contexts.ts'
+import { targetOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { show } from './screen.ts'
+import { aliasNouns, type NamedVerb, namedVerbsOf } from './standard-verbs.ts'
+import { suggestSubcommands } from './suggestions.ts'
 
 /**
  * Registers only the commands of the typed noun or shortcut, so that the CLI starts faster.
@@ -20,7 +22,7 @@ export function addCalledVerbs(
   addSharedOptions(program)
   const noun = verbs[0]?.noun ?? ''
   const parent = noun === '' ? program : addNoun(program, noun, environment.commands.nouns[noun] ?? '')
-  for (const verb of verbs) addVerb(parent, verb, environment, onDone)
+  for (const named of namedVerbsOf(noun, verbs)) addVerb(parent, named, environment, onDone)
 }
 
 function addSharedOptions(program: Command): void {
@@ -41,18 +43,24 @@ export function addAdminCommands(
 ): void {
   addSharedOptions(program)
   const listed: Command[] = []
-  for (const [noun, about] of Object.entries(environment.commands.nouns)) {
+  const nouns = Object.entries(environment.commands.nouns).flatMap((entry) => [
+    entry,
+    ...Object.entries(aliasNouns).flatMap(([noun, { about, of }]) =>
+      of === entry[0] ? [[noun, about] as const] : [],
+    ),
+  ])
+  for (const [noun, about] of nouns) {
     const heading = rocketmqNouns.has(noun) ? 'RocketMQ only:' : 'Cluster commands:'
     program.commandsGroup(heading)
     // `ternmq broker` alone starts a broker, so that command exists already.
     const server = program.commands.find((each) => each.name() === noun)
     const command = server ? withVerbsFirst(server) : addNoun(program, noun, about)
     listed.push(server ? new Command(noun).description(about).helpGroup(heading) : command)
-    for (const verb of verbs) if (verb.noun === noun) addVerb(command, verb, environment, onDone)
+    for (const named of namedVerbsOf(noun, verbs)) addVerb(command, named, environment, onDone)
   }
-  listNouns(program, listed)
+  listNouns(suggestSubcommands(program), listed)
   program.commandsGroup('Shortcuts:')
-  for (const verb of verbs) if (verb.noun === '') addVerb(program, verb, environment, onDone)
+  for (const named of namedVerbsOf('', verbs)) addVerb(program, named, environment, onDone)
   listShortcuts(program, environment)
   program.commandsGroup('Command line:').helpCommand('help [command]', 'print help for a command')
   addContexts(program, environment)
@@ -102,7 +110,7 @@ function withVerbsFirst(server: Command): Command {
 }
 
 function addNoun(program: Command, noun: string, about: string): Command {
-  const command = program.command(noun).description(about)
+  const command = suggestSubcommands(program.command(noun).description(about))
   command.showHelpAfterError(`(See ternmq ${noun} --help.)`)
   // Accept shared options before the subcommand too: `ternmq topic -n ... list`.
   for (const option of sharedOptions()) command.addOption(option.hideHelp())
@@ -146,11 +154,12 @@ function sharedOptions(): Option[] {
 
 function addVerb(
   parent: Command,
-  verb: Verb,
+  { name: typedName, sameAs, verb }: NamedVerb,
   environment: CliEnvironment,
   onDone: (exitCode: number) => void,
 ): void {
-  const command = parent.command(verb.name).description(verb.about)
+  const command = parent.command(typedName).description(verb.about)
+  if (sameAs !== undefined) command.summary(`same as ${sameAs}`)
   for (const name of verb.positional) {
     const option = verb.options[name] as VerbOption<unknown>
     const shown = flagOf(name)
@@ -171,11 +180,11 @@ function addVerb(
     const own = args[verb.positional.length] as Readonly<Record<string, unknown>>
     const flags = { ...parent.parent?.opts(), ...parent.opts(), ...own }
     const given = optionTextsOf(verb, args.slice(0, verb.positional.length), flags)
-    const namesrv = await namesrvOf(environment, {
+    const target = await targetOf(environment, {
       namesrv: stringOrUndefined(flags.namesrv),
       context: stringOrUndefined(flags.context),
     })
-    const options = { namesrv, isJson: flags.json === true, isSure: flags.yes === true }
+    const options = { ...target, isJson: flags.json === true, isSure: flags.yes === true }
     // Imported lazily, so that printing help does not load the client.
     const { runVerb } = await import('./run-verb.ts')
     onDone(await runVerb(verb, given, { options, environment }))

@@ -42,7 +42,8 @@ const PATH_ARGUMENT_NAMES: ReadonlySet<string> = new Set(['file', 'dir', 'target
 const LIST_CONTEXTS_COMMAND = 'ternmq context list --names 2>/dev/null'
 
 /** A shell `case` pattern that matches where a context name comes next: the command path plus the last word. */
-const CONTEXT_NAME_PATTERN = "*' --context'|'context use use'|'context remove remove'"
+const CONTEXT_NAME_PATTERN =
+  "*' --context'|'context use use'|'context show show'|'context delete delete'|'context remove remove'"
 
 function completionNodesOf(program: Command, verbs: readonly Verb[]): CompletionNode[] {
   const places: CompletionNode[] = []
@@ -143,7 +144,7 @@ function fishScript(places: readonly CompletionNode[]): string {
     const valuesOfFlag = new Map(values)
     return [
       ...(takesPath ? [`${when} -F`] : []),
-      ...(/^context (use|remove)$/.test(path) ? [`${when} -a '(${LIST_CONTEXTS_COMMAND})'`] : []),
+      ...(/^context (use|show|delete|remove)$/.test(path) ? [`${when} -a '(${LIST_CONTEXTS_COMMAND})'`] : []),
       ...values.flatMap(([flag]) => (/^-\w$/.test(flag) ? [`${when} -s ${flag.slice(1)} -r -F`] : [])),
       ...commands.map(([word, about]) => `${when} -a ${word} -d ${quoted(about)}`),
       ...flags.map(([flag, about]) => {

@@ -1,7 +1,8 @@
 import type { Document } from 'yaml'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { decodeUserText } from '../../base/written/text.ts'
-import type { CliEnvironment } from './environment.ts'
+import type { CliEnvironment, Login } from './environment.ts'
+import { readLogins } from './saved-logins.ts'
 
 /** Named clusters for commands that are given no address. Stored in `contexts.yaml` in the config folder. */
 export interface Contexts {
@@ -59,31 +60,43 @@ export async function writeContexts(
   environment.writeFile(path, document.toString())
 }
 
+/** The cluster of a command. */
+export interface Target {
+  readonly namesrv: string
+  /** Only for a cluster that a context has chosen. The variables for user and TLS have precedence. */
+  readonly login?: Login | undefined
+}
+
 /**
- * Returns the NameServers for a command, from the first of: `--namesrv`, `--context`,
+ * Returns the cluster for a command, from the first of: `--namesrv`, `--context`,
  * `NAMESRV_ADDR`, the current context, the default.
- * @throws MqError notFound for an unknown context
+ * @throws MqError notFound for an unknown context, invalidParameter if its login is for another address
  */
-export async function namesrvOf(
+export async function targetOf(
   environment: CliEnvironment,
   { namesrv, context }: { namesrv: string | undefined; context: string | undefined },
-): Promise<string> {
-  if (namesrv !== undefined) return namesrv
+): Promise<Target> {
+  if (namesrv !== undefined) return { namesrv }
   const { current, namesrvByName } = await readContexts(environment)
   const { NAMESRV_ADDR } = environment.variables
-  if (context === undefined && NAMESRV_ADDR) return NAMESRV_ADDR
+  if (context === undefined && NAMESRV_ADDR) return { namesrv: NAMESRV_ADDR }
   const name = context ?? current
-  if (name === undefined) return NAMESRV_DEFAULT
+  if (name === undefined) return { namesrv: NAMESRV_DEFAULT }
   const known = namesrvByName.get(name)
-  if (known !== undefined) return known
-  throw unknownContext(name, namesrvByName)
+  if (known === undefined) throw unknownContext(name, namesrvByName)
+  const login = (await readLogins(environment)).get(name)
+  if (!login || login.namesrv === known) return { namesrv: known, login }
+  throw new MqError(
+    'invalidParameter',
+    `Context ${name} is now ${known}, but its user and TLS were saved for ${login.namesrv}. Save them again with ternmq context create.`,
+  )
 }
 
 /** Builds the error for an unknown context name. It lists the existing contexts. */
 export function unknownContext(
   name: string,
   contexts: ReadonlyMap<string, string>,
-  advice = 'Add it with ternmq context add. ',
+  advice = 'Add it with ternmq context create. ',
 ): MqError {
   const names = [...contexts.keys()].join(', ') || 'none'
   const text = `There is no context ${name}. ${advice}Existing contexts: ${names}`

@@ -8,6 +8,14 @@ import type { Machine } from '../reports/capacity/machine.ts'
 import type { StoreTool } from '../store-tool.ts'
 import type { Verb, VerbContext } from '../verb.ts'
 
+/** How a command logs in to the cluster of a context. */
+export interface Login {
+  readonly user?: string | undefined
+  readonly password?: string | undefined
+  /** `true`, or the absolute path of a file with CA certificates. */
+  readonly tls?: string | undefined
+}
+
 /** The CLI's access to terminal, files and network. `server` implements it with the process; tests fake it. */
 export interface CliEnvironment extends Terminal {
   /** Folder for contexts: `$XDG_CONFIG_HOME/ternmq`, else `~/.config/ternmq`. */
@@ -45,13 +53,17 @@ export interface CliEnvironment extends Terminal {
   readParts(path: string): AsyncIterable<Buffer>
   /** @throws the file system error */
   readFile(path: string): Buffer
-  /** @returns undefined for a file that does not exist */
-  readFileIfThere(path: string): Buffer | undefined
+  /**
+   * @param access `private` refuses a file that other users can read
+   * @returns undefined for a file that does not exist
+   */
+  readFileIfThere(path: string, access?: 'private'): Buffer | undefined
   /**
    * Writes a file, creating its folder if needed.
+   * @param access `private` lets only the owner read it, and keeps no copy of the former content
    * @throws the file system error
    */
-  writeFile(path: string, content: string): void
+  writeFile(path: string, content: string, access?: 'private'): void
   /** Lazily loads the tool for commands that work directly on a store directory. */
   storeTool(): Promise<StoreTool>
   /** Lazily loads the code that benchmarks this machine. */
@@ -59,7 +71,7 @@ export interface CliEnvironment extends Terminal {
   readonly schemas?: VerbContext['schemas']
   readonly rabbitmq?: () => Promise<RabbitmqLinks>
   /** Connects to a cluster. With `side: 'source'`, uses the credentials for the source cluster of an import. */
-  connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source'): Promise<Client>
+  connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source', login?: Login): Promise<Client>
   /**
    * Tests whether an address is reachable: opens a connection and closes it.
    * @throws MqError connectionLost, timeout

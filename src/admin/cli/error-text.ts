@@ -15,6 +15,8 @@ interface FailedCommand extends FailedVerb {
   readonly namesrv: string
   /** Whether the command connects with TLS. */
   readonly hasTls: boolean
+  /** The user of the context, if the command logs in with it. */
+  readonly savedUser?: string | undefined
 }
 
 /** The text of an error for a user, with a hint what to do next below it. */
@@ -115,13 +117,20 @@ function clientErrorHint(error: ClientError, command: FailedCommand): string | u
   if (/unknown setting/.test(message)) return `ternmq ${verb.noun} config lists all settings.`
   if (/no writable queue/.test(message))
     return 'ternmq topic route shows the permissions. Change them with ternmq topic perm, or with ternmq namesrv add-write after wipe-write.'
-  if (/request is not signed/.test(message)) return 'Set TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY.'
-  if (code === 'noPermission' && ACCESS_DENIED_PATTERN.test(message))
-    return 'Check TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY. A super user can list permissions with ternmq acl list.'
+  if (/request is not signed/.test(message))
+    return 'Set TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY, or use a context with a user (ternmq help context create).'
+  if (code === 'noPermission' && ACCESS_DENIED_PATTERN.test(message)) return deniedHint(command)
   // An ACL error about a wrong subject or action explains itself and needs no hint.
   if (code === 'invalidParameter' && verb.noun === 'acl') return undefined
   if (verb.needs && verb.needsCodes.includes(code) && !CATALOGUE_CHANGE_ERROR.test(message)) return verb.needs
   return hints[code] ?? (error.retriable ? 'This can be temporary. Try again.' : undefined)
+}
+
+function deniedHint({ savedUser }: FailedCommand): string {
+  const login = savedUser
+    ? `the password that the context has for ${savedUser}`
+    : 'TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY'
+  return `Check ${login}. A super user can list permissions with ternmq acl list.`
 }
 
 function restartHint(noun: string): string {

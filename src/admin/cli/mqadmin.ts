@@ -1,6 +1,6 @@
 import { highestOf } from '../../base/lists.ts'
 import type { MqadminAlias, Verb } from '../verb.ts'
-import { namesrvOf } from './contexts.ts'
+import { targetOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { ExitCode, runVerb } from './run-verb.ts'
 import { show, showError } from './screen.ts'
@@ -41,13 +41,13 @@ export async function runMqadmin(
     showError(environment, `ternmq mqadmin ${name}: ${parsed}\n${usageOf(alias, verb)}`)
     return ExitCode.USAGE
   }
-  const namesrv = await namesrvOf(environment, {
+  const target = await targetOf(environment, {
     namesrv: parsed.namesrv ?? before.namesrv,
     context: before.context,
   })
   const labelOf = (option: string): string => flagOf(alias, option)
   const options = {
-    namesrv,
+    ...target,
     isJson: before.isJson,
     isSure: true,
     isMissingNameOk: true,

@@ -23,7 +23,7 @@ import {
   type VerbContext,
 } from '../verb.ts'
 import { linesText, printOutput } from './command-output.ts'
-import { namesrvOf } from './contexts.ts'
+import { type Target, targetOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { errorText } from './error-text.ts'
 import { ProgressBar } from './progress-bar.ts'
@@ -35,8 +35,7 @@ const CLEAR_SCREEN = '\u001b[H\u001b[2J'
 export const ExitCode = { OK: 0, FAILED: 1, USAGE: 2 } as const
 
 /** Options that all verbs share on the command line. */
-export interface RunOptions {
-  readonly namesrv: string
+export interface RunOptions extends Target {
   readonly isJson: boolean
   /** Whether to skip the confirmation prompt. */
   readonly isSure: boolean
@@ -59,13 +58,15 @@ export async function runVerb(
   { options, environment }: { options: RunOptions; environment: CliEnvironment },
 ): Promise<number> {
   const progress = new ProgressBar(environment)
+  const { login, namesrv } = options
+  const { user, ...loginFacts } = loginFactsOf(environment, options)
   try {
     const typed = parseOptions(verb, given, options)
     const name = options.isSure ? undefined : nameToConfirm(verb, typed, environment)
     const client =
       verb.isLocal || verb.worksOffline?.(typed)
         ? undefined
-        : await environment.connect(options.namesrv, originOf(verb))
+        : await environment.connect(namesrv, originOf(verb), undefined, login)
     const dialects = new Dialects(environment.dialects, environment.clock, client)
     const spelling = new NameTranslator(dialects, notifier(environment))
     try {
@@ -75,7 +76,7 @@ export async function runVerb(
       // The confirmation prompt and the run can find the same problems, so print each warning once.
       const warn = name === undefined ? notifier(environment) : withoutRepeats(notifier(environment))
       const context = withTranslatedOutput(
-        verbContextOf({ client, store, dialects, spelling, warn }, environment, printer),
+        verbContextOf({ client, store, dialects, spelling, user, warn }, environment, printer),
       )
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
@@ -91,15 +92,23 @@ export async function runVerb(
   } catch (error) {
     progress.clear()
     if (verb.noun === 'check') return printUnknownState(error, options, environment)
-    const { namesrv } = options
-    const hasTls = (environment.variables.TERNMQ_TLS || 'false') !== 'false'
-    const text = `ternmq: ${errorText(error, { namesrv, verb, given, hasTls })}`
+    const text = `ternmq: ${errorText(error, { namesrv, verb, given, ...loginFacts })}`
     showError(
       environment,
       `${proseText(terminalMessage(text), { ...environment, isTerminal: environment.isErrorTerminal })}\n`,
     )
     return exitCodeOfError(error, options)
   }
+}
+
+/** How a command logs in. The variables have precedence over the context. */
+function loginFactsOf(
+  { variables }: CliEnvironment,
+  { login }: Target,
+): { user: string | undefined; savedUser: string | undefined; hasTls: boolean } {
+  const savedUser = variables.TERNMQ_ACCESS_KEY || variables.TERNMQ_TOKEN ? undefined : login?.user
+  const hasTls = (variables.TERNMQ_TLS || login?.tls || 'false') !== 'false'
+  return { user: variables.TERNMQ_ACCESS_KEY || savedUser, savedUser, hasTls }
 }
 
 /** Returns a function that prints notices and warnings on standard error. */
@@ -163,7 +172,7 @@ function verbContextOf(
     ...parts
   }: { client: Client | undefined; store: StoreTool | undefined } & Pick<
     VerbContext,
-    'dialects' | 'spelling' | 'warn'
+    'dialects' | 'spelling' | 'user' | 'warn'
   >,
   environment: CliEnvironment,
   printer: Printer,
@@ -179,7 +188,6 @@ function verbContextOf(
     clock,
     signal,
     isJson: printer.isJson,
-    user: environment.variables.TERNMQ_ACCESS_KEY || undefined,
     warn,
     get store() {
       if (store) return store
@@ -200,11 +208,14 @@ function verbContextOf(
     listenForQuit: () => environment.listenForQuit(),
     reach: (to, greeting) => environment.reach(to, greeting),
     connectSource: async (name) => {
-      const namesrv = await namesrvOf(environment, {
+      const { login, namesrv } = await targetOf(environment, {
         namesrv: /:\d/.test(name) ? name : undefined,
         context: name,
       })
-      return new Cluster(await environment.connect(namesrv, { via: 'ternmq' }, 'source'), { notify, warn })
+      return new Cluster(await environment.connect(namesrv, { via: 'ternmq' }, 'source', login), {
+        notify,
+        warn,
+      })
     },
     print: (row, text) => printer.print(row, text),
     whenRead: environment.whenRead,

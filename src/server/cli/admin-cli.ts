@@ -2,7 +2,8 @@ import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Command } from 'commander'
 import { addAdminCommands, addCalledVerbs } from '../../admin/cli/commands.ts'
-import type { CliEnvironment } from '../../admin/cli/environment.ts'
+import type { CliEnvironment, Login } from '../../admin/cli/environment.ts'
+import { declaredWord } from '../../admin/cli/standard-verbs.ts'
 import { terminalWidth } from '../../admin/output/terminal.ts'
 import { reachWith } from '../../admin/reach.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
@@ -21,6 +22,7 @@ import { schemaLoaderOf } from '../schemas.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
 import { addMcpCommand } from './mcp-command.ts'
+import { readPrivateFile, writePrivateFile } from './private-file.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 import { addTierCommands } from './tier-commands.ts'
 
@@ -37,7 +39,7 @@ export async function addAdminCli(
   word: string | undefined,
   isAlone: boolean,
 ): Promise<void> {
-  const verbs = word === 'completion' ? await allVerbs() : await verbsOf(word)
+  const verbs = word === 'completion' ? await allVerbs() : await verbsOf(declaredWord(word))
   const add = isAlone ? addCalledVerbs : addAdminCommands
   const environment = processEnvironment()
   add(program, environment, verbs, (exitCode) => {
@@ -45,7 +47,7 @@ export async function addAdminCli(
   })
   if (isAlone) return
   for (const addCommand of [addDashboardCommand, addMcpCommand])
-    addCommand(program, environment, () => securityOf(process.env))
+    addCommand(program, environment, (login) => securityOf(process.env, undefined, login))
   addBackupCommands(program, environment)
   addTierCommands(program, environment)
 }
@@ -90,34 +92,44 @@ function processEnvironment(): CliEnvironment {
     schemas: schemaLoaderOf(process.env.TERNMQ_SCHEMAS_FILE, clock),
     readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readUserFile(path),
-    readFileIfThere: (path) => {
+    readFileIfThere: (path, access) => {
       try {
-        return readUserFile(path)
+        return access ? readPrivateFile(path) : readUserFile(path)
       } catch (error) {
         if (errnoOf(error) === 'ENOENT') return undefined
         throw error
       }
     },
-    writeFile: (path, content) => {
+    writeFile: (path, content, access) => {
       // Refuse a folder here, because the atomic replace would rename it.
       if (statSync(path, { throwIfNoEntry: false })?.isDirectory())
         throw Object.assign(new Error(`${path} is a folder`), { code: 'EISDIR' })
       disk.mkdirSync(dirname(path))
-      replaceFileSync(disk, path, Buffer.from(content))
+      if (access) writePrivateFile(path, content)
+      else replaceFileSync(disk, path, Buffer.from(content))
     },
     storeTool: async () => (await import('./server-parts.ts')).storeTool(host),
-    connect: async (namesrv, origin, side) => {
+    connect: async (namesrv, origin, side, login) => {
       const { connectAs } = await import('../../client/connect.ts')
       const instanceName = `ternmq-cli-${process.pid}`
-      return connectAs(origin, { namesrv, instanceName, log: SILENT_LOG, ...securityOf(process.env, side) })
+      return connectAs(origin, {
+        namesrv,
+        instanceName,
+        log: SILENT_LOG,
+        ...securityOf(process.env, side, login),
+      })
     },
   }
 }
 
-/** Reads credentials and TLS options from the environment. Secrets have no flags, as other users could see those. */
+/**
+ * Reads credentials and TLS options from the environment, or else from `login`. Secrets have no flags, as other users
+ * could see those.
+ */
 function securityOf(
   variables: NodeJS.ProcessEnv,
   side?: 'source',
+  login?: Login,
 ): Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'securityToken' | 'tls'> {
   const { sourceAccessKey, sourceSecretKey, sourceTls } = clientVariables
   const names = side
@@ -125,7 +137,7 @@ function securityOf(
     : clientVariables
   const accessKey = variables[names.accessKey]
   const secretKey = variables[names.secretKey]
-  const tls = variables[names.tls]
+  const tls = variables[names.tls] || login?.tls
   const securityToken = side ? undefined : variables[clientVariables.token]?.trim()
   if (securityToken && accessKey)
     throw new MqError('invalidParameter', `Set only one of ${clientVariables.token} and ${names.accessKey}.`)
@@ -135,10 +147,17 @@ function securityOf(
       `Set both ${names.accessKey} and ${names.secretKey}; only one is set.`,
     )
   return {
+    ...(!securityToken &&
+      login?.user &&
+      login.password && { accessKey: login.user, secretKey: login.password }),
     ...(accessKey && { accessKey }),
     ...(secretKey && { secretKey }),
     ...(securityToken && { securityToken }),
-    ...(tls && { tls: booleanOf(tls) ?? { ca: readCaFile(tls, names.tls) } }),
+    ...(tls && {
+      tls: booleanOf(tls) ?? {
+        ca: readCaFile(tls, variables[names.tls] ? names.tls : '--tls of the context'),
+      },
+    }),
   }
 }
 

@@ -6,6 +6,7 @@ import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { PRODUCT_DESCRIPTION, RELEASE } from '../../base/release.ts'
 import { terminalMessage, terminalText } from '../../base/written/terminal-text.ts'
 import { isVerbWord } from '../commands.ts'
+import { shortHelp } from './short-help.ts'
 
 /** Exit code for a wrong command line, the same as that of the verbs (docs/tools/cli.md). */
 const USAGE_EXIT_CODE = 2
@@ -40,7 +41,10 @@ export async function runCli(words: readonly string[]): Promise<void> {
       getErrHelpWidth: () => terminalWidth(process.stderr),
     })
     .showHelpAfterError('(See ternmq --help, or ternmq <command> --help.)')
-    .addHelpText('after', EXAMPLES)
+  if (isHelpOfAll(words)) program.addHelpText('after', EXAMPLES)
+  else
+    program.helpInformation = (context) =>
+      shortHelp(program, terminalWidth(context?.error ? process.stderr : process.stdout))
   const word = calledWord(argv)
   // Load only the code that the called command needs.
   const isVerb = word !== undefined && isVerbWord(word) && !serverNouns.has(word)
@@ -57,8 +61,13 @@ function redactFlagValue(error: string): string {
 /** Rewrites help requests that the commander package does not support into a command with `--help`. */
 function withHelpFlag(words: readonly string[]): readonly string[] {
   if (words[0] === HELP_ALL) return ['start', HELP_ALL]
+  if (isHelpOfAll(words)) return ['--help']
   // Rewrite `help topic list` to `topic list --help`, because commander would print the help of `topic`.
   return words[0] === 'help' && words.length > 1 ? [...words.slice(1), '--help'] : words
+}
+
+function isHelpOfAll([first, second]: readonly string[]): boolean {
+  return first === 'help' && (second === 'all' || second === '--all')
 }
 
 /** Runs the command that is called, and sets the exit code. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import type { CliEnvironment } from '../../admin/cli/environment.ts'
+import type { CliEnvironment, Login } from '../../admin/cli/environment.ts'
 import type { ConnectSecurity } from '../dashboard/remote-settings.ts'
-import { addClusterFlags, addHttpFlags, chosenNamesrv, type RemoteFlags } from './remote-flags.ts'
+import { addClusterFlags, addHttpFlags, chosenTarget, type RemoteFlags } from './remote-flags.ts'
 
 const DEFAULT_PORT = '8082'
 
@@ -13,12 +13,12 @@ interface Flags extends RemoteFlags {
 
 /**
  * Adds `ternmq dashboard`. Its code is loaded when it runs.
- * @param security reads the credentials of the environment
+ * @param security reads the credentials of the environment, or else uses those of a context
  */
 export function addDashboardCommand(
   program: Command,
   environment: CliEnvironment,
-  security: () => ConnectSecurity,
+  security: (login: Login | undefined) => ConnectSecurity,
 ): void {
   const command = program
     .command('dashboard')
@@ -32,10 +32,12 @@ export function addDashboardCommand(
   addClusterFlags(command, program)
   addHttpFlags(command)
   command.action(async (own: Flags) => {
+    const { login, namesrv } = await chosenTarget(environment, program, own)
     const settings = {
       http: { port: DEFAULT_PORT, ...own },
-      namesrv: await chosenNamesrv(environment, program, own),
-      security: security(),
+      namesrv,
+      // Each person logs in, so the user of the context is left out.
+      security: security({ tls: login?.tls }),
       schemasFile: own.schemasFile ?? environment.variables.TERNMQ_SCHEMAS_FILE ?? '',
       identityFile: own.identityFile ?? '',
       isReadOnly: own.readOnly === true,

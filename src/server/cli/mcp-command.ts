@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
-import type { CliEnvironment } from '../../admin/cli/environment.ts'
+import type { CliEnvironment, Login } from '../../admin/cli/environment.ts'
 import { flagOf } from '../../admin/option.ts'
 import { MqError } from '../../base/errors.ts'
 import type { ConnectSecurity, HttpFlags } from '../dashboard/remote-settings.ts'
-import { addClusterFlags, addHttpFlags, chosenNamesrv, type RemoteFlags } from './remote-flags.ts'
+import { addClusterFlags, addHttpFlags, chosenTarget, type RemoteFlags } from './remote-flags.ts'
 
 interface Flags extends RemoteFlags {
   readonly allowChanges?: boolean
@@ -11,12 +11,12 @@ interface Flags extends RemoteFlags {
 
 /**
  * Adds `ternmq mcp`. Its code is loaded when it runs.
- * @param security reads the credentials of the environment
+ * @param security reads the credentials of the environment, or else uses those of a context
  */
 export function addMcpCommand(
   program: Command,
   environment: CliEnvironment,
-  security: () => ConnectSecurity,
+  security: (login: Login | undefined) => ConnectSecurity,
 ): void {
   const command = program
     .command('mcp')
@@ -29,10 +29,12 @@ export function addMcpCommand(
     .option('--port <port>', 'serve Streamable HTTP at this port, path /mcp. 0: any free port')
   addHttpFlags(command)
   command.action(async (own: Flags) => {
+    const { login, namesrv } = await chosenTarget(environment, program, own)
     const settings = {
       http: httpFlagsOf(own),
-      namesrv: await chosenNamesrv(environment, program, own),
-      security: security(),
+      namesrv,
+      // Over HTTP each caller sends its own user.
+      security: security(own.port === undefined ? login : { tls: login?.tls }),
       allowsChanges: own.allowChanges === true,
     }
     const { serveMcp } = await import('../mcp/mcp-code.ts')

@@ -1,6 +1,6 @@
 // Flags that `ternmq dashboard` and `ternmq mcp` have in common.
 import type { Command } from 'commander'
-import { namesrvOf } from '../../admin/cli/contexts.ts'
+import { type Target, targetOf } from '../../admin/cli/contexts.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import type { HttpFlags } from '../dashboard/remote-settings.ts'
 
@@ -15,14 +15,14 @@ export function addClusterFlags(command: Command, program: Command): void {
     if (/^--(namesrv|context)$/.test(option.long ?? '')) command.addOption(option)
 }
 
-/** Returns the NameServers that the flags select. A flag after the command's name overrides one before it. */
-export function chosenNamesrv(
+/** Returns the cluster that the flags select. A flag after the command's name overrides one before it. */
+export function chosenTarget(
   environment: CliEnvironment,
   program: Command,
   own: RemoteFlags,
-): Promise<string> {
+): Promise<Target> {
   const { namesrv, context } = { ...program.opts<RemoteFlags>(), ...own }
-  return namesrvOf(environment, { namesrv, context })
+  return targetOf(environment, { namesrv, context })
 }
 
 /** Adds the flags of the HTTP listener, except `--port`. */

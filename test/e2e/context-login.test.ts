@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { type Ended, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem } from '../harness/test-system.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+
+it('one context replaces the variables of a server with users and TLS [sweep]', async (t) => {
+  const dir = testFolder(t)
+  const run = (line: string, variables: Readonly<Record<string, string>> = {}): Promise<Ended> =>
+    new ServerProcess(t, line.split(' '), { cwd: dir, environment: { XDG_CONFIG_HOME: dir, ...variables } })
+      .ended
+  const succeeds = async (line: string): Promise<string> => {
+    const { code, stderr, stdout } = await run(line)
+    assert.equal(code, 0, `${line}: ${stderr}`)
+    return stdout
+  }
+  await succeeds('tls create tls')
+  const { namesrv } = await TestSystem.start(t, {
+    settings: {
+      ...GUARDED,
+      tlsServerMode: 'enforcing',
+      tlsServerCertPath: join(dir, 'tls/server.pem'),
+      tlsServerKeyPath: join(dir, 'tls/server.key'),
+      tlsEnable: 'true',
+      tlsClientTrustCertPath: join(dir, 'tls/ca.pem'),
+    },
+  })
+  writeFileSync(join(dir, 'password'), ROOT.secretKey)
+  await succeeds(
+    `context create prod ${namesrv} --user ${ROOT.accessKey} --password-file password --tls tls/ca.pem`,
+  )
+
+  await succeeds('user create shop --password long-enough')
+  assert.match(await succeeds('user list'), /\bshop\b/)
+  const shown: { user: string }[] = JSON.parse(await succeeds('user show shop --json'))
+  assert.deepEqual(
+    shown.map(({ user }) => user),
+    ['shop'],
+  )
+  const asShop = await run('user list', { TERNMQ_ACCESS_KEY: 'shop', TERNMQ_SECRET_KEY: 'long-enough' })
+  assert.equal(asShop.code, 1, 'the variables have precedence')
+  const byAddress = await run(`user list -n ${namesrv}`, { TERNMQ_TLS: 'tls/ca.pem' })
+  assert.match(byAddress.stderr, /Set TERNMQ_ACCESS_KEY/)
+  await succeeds('user delete shop --yes')
+  assert.doesNotMatch(await succeeds('user list'), /\bshop\b/)
+})
