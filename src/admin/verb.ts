@@ -124,7 +124,7 @@ export interface VerbContext {
   notify(text: string): void
   /** Prints a warning on standard error, also in scripts. */
   warn(text: string): void
-  /** Shows the progress of a long operation. */
+  /** Shows the progress of a long operation. `total` is Infinity if it is unknown. */
   progress(done: number, total: number, about: string): void
   /**
    * Reads a file.

@@ -35,6 +35,7 @@ export function barText(
   { done, total, about }: { done: number; total: number; about: string },
   width: number,
 ): string {
+  if (!Number.isFinite(total)) return `${done} ${terminalText(about)}`.slice(0, width - 1)
   const ratio = total > 0 ? Math.min(done / total, 1) : 1
   const filled = Math.floor(ratio * BAR_WIDTH)
   const bar = `[${'#'.repeat(filled)}${'-'.repeat(BAR_WIDTH - filled)}] `

@@ -19,6 +19,9 @@ import type { Destination } from './destination.ts'
 import { EarlyLineError, withExportChecked } from './export-check.ts'
 import { type MessageFormat, type MessageReader, messageReader } from './message-formats.ts'
 
+/** How many lines are read between two progress updates. */
+const PROGRESS_LINES = 1000
+
 /** Describes which file to send as messages, and how to read it. */
 export interface SendFileOptions {
   /** The file path. `-` is standard input. */
@@ -133,6 +136,7 @@ class FileFeeder {
         const next = this.#read(line)
         if (next) await this.#sink.add(next)
         this.#nextLine = line.number + 1
+        if (line.number % PROGRESS_LINES === 0) this.#context.progress(line.number, Infinity, 'lines read')
       }
     } catch (error) {
       if (error instanceof LineError) await this.#sink.flush()
