@@ -34,6 +34,14 @@ const pages: Readonly<Record<string, readonly [route: string, hasDialogs?: true]
   'dashboard-settings': ['settings?tab=dashboard'],
 }
 
+/** Texts such as `UNSPECIFIED` or `NODE_JS 5.3`. Names, settings and the properties of messages are data, and stay. */
+const RAW_CONSTANTS = `[...document.querySelectorAll('main *, [role=dialog] *')]
+  .filter((element) => !element.closest('a, code, pre, .facts, [data-kind=code], [data-kind=long]'))
+  .flatMap((element) => [...element.childNodes].filter((node) => node.nodeType === Node.TEXT_NODE))
+  .map((node) => node.data.trim())
+  .filter((text) => /^([A-Z]{4,}|[A-Z]+(_[A-Z0-9]+)+)( V?[0-9].*)?$/.test(text))
+  .filter((text) => !/^(AMQP|MQTT|STOMP|HTTP|JSON|NDJSON)\\b/.test(text))`
+
 export const allPages: Checks = {
   'pages-desktop-light-english': (parts) => walk(parts, 'desktop', DESKTOP),
   'pages-phone-dark-chinese': (parts) =>
@@ -48,6 +56,9 @@ async function walk({ another, scene }: CheckParts, prefix: string, options: typ
     const alerts = await visitor.page.getByRole('alert').allInnerTexts()
     // that one is about the group, not about the page
     if (name !== 'members') problems.push(...alerts.map((text) => `${name} shows: ${text}`))
+    // the list of clients has their languages as they state them
+    const constants = name === 'clients' ? [] : await visitor.page.evaluate<string[]>(RAW_CONSTANTS)
+    problems.push(...[...new Set(constants)].map((text) => `${name} shows the constant ${text}`))
     problems.push(...(await visitor.accessibilityProblems()).map((text) => `${name}: ${text}`))
   }
   await visitor.visit()

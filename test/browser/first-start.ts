@@ -10,6 +10,14 @@ export const firstStart: Checks = {
     withServer(parts, [], async (visitor, server) => {
       await visitor.sees('No problems were found.')
       await visitor.screenshot('empty-overview')
+      // AMQP and MQTT are off, so their pages are in the menu only while they are open
+      const menu = visitor.page.getByRole('navigation')
+      const ofProtocols = menu.getByRole('link', { name: /AMQP|MQTT/ })
+      await visitor.visit('queues')
+      await visitor.sees('No queues were found.')
+      assert.deepEqual(await ofProtocols.allInnerTexts(), ['AMQP queues'])
+      await menu.getByRole('group', { name: 'Store and route' }).getByRole('link', { name: 'Topics' }).click()
+      await ofProtocols.waitFor({ state: 'detached' })
       await visitor.menu('Topics')
       await visitor.sees('No topics exist.')
       await visitor.menu('Messages')

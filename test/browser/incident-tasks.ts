@@ -32,8 +32,13 @@ export const incidentTasks: Checks = {
         await searchAndPurge(visitor)
         await disconnect(visitor, String(ready.amqpAddresses))
         await visitor.menu('Audit log')
-        for (const request of ['RESET_OFFSET', 'SEND_MESSAGE', 'PURGE_TOPIC', 'CLOSE_CONNECTION'])
-          await visitor.sees(new RegExp(request))
+        for (const request of ['reset offset', 'send message', 'purge topic', 'close connection'])
+          await visitor.sees(new RegExp(request, 'i'))
+        await visitor.fill({ Text: 'Purge topic' })
+        await visitor.click('Search')
+        const entries = visitor.rows('Changes, and reads of messages')
+        await entries.filter({ hasText: 'Send message' }).first().waitFor({ state: 'detached' })
+        await entries.filter({ hasText: 'Purge topic' }).first().waitFor()
       },
     ),
 }

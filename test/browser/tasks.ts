@@ -120,7 +120,7 @@ export const tasks: Checks = {
       assert.equal((await scene.ternmq<unknown[]>('topic', 'status', 'refunds')).length, 6),
     )
     await visitor.fill({ Filter: 'refunds fifo' })
-    await visitor.rows('All topics', /^refundsFIFO6/).waitFor()
+    await visitor.rows('All topics', /^refundsOrdered6/).waitFor()
     await visitor.screenshot('create-topic')
   },
 
@@ -184,7 +184,7 @@ export const tasks: Checks = {
     }
     await visitor.menu('Audit log')
     await visitor
-      .rows('Changes, and reads of messages', /root.*127\.0\.0\.1.*AUTH_CREATE_USER.*tracker/)
+      .rows('Changes, and reads of messages', /root.*127\.0\.0\.1.*Create user.*tracker/)
       .first()
       .waitFor()
   },

@@ -1,5 +1,6 @@
 import type { ReactNode } from 'react'
 import { asStored } from '../api/displayed.ts'
+import { constantText } from '../text/constants.ts'
 import { bytesText, flagText, isKnown, numberText, secondsText, timeText, UNKNOWN } from '../text/format.ts'
 
 /** A column of a `DataTable`. */
@@ -7,8 +8,8 @@ export interface Column<Row> {
   readonly title: string
   /** The field that it shows and is sorted by. */
   readonly key?: keyof Row
-  /** `long` and `code` may break anywhere. Default: `text`. */
-  readonly kind?: 'text' | 'long' | 'code' | 'number' | 'seconds' | 'bytes' | 'time' | 'actions'
+  /** `long` and `code` may break anywhere. A `constant` of the server is spelled out. Default: `text`. */
+  readonly kind?: 'text' | 'long' | 'code' | 'constant' | 'number' | 'seconds' | 'bytes' | 'time' | 'actions'
   /** Default: the field, in the format of its kind. */
   readonly cell?: (row: Row) => ReactNode
 }
@@ -35,6 +36,7 @@ export function cellOf<Row>(row: Row, { key, kind = 'text', cell }: Column<Row>)
   if (!isKnown(value) || value === '') return kind === 'actions' ? null : UNKNOWN
   if (typeof value === 'number') return (formats[kind] ?? String)(value)
   if (typeof value === 'boolean') return flagText(value)
+  if (kind === 'constant') return constantText(String(value))
   return cell ? (value as ReactNode) : String(value)
 }
 
@@ -48,17 +50,20 @@ export function sorted<Row>(rows: readonly Row[], order: Order<Row> | undefined)
   })
 }
 
-/** The rows in whose fields all words of a text occur. */
+/** The rows in whose fields or spelled constants all words of a text occur. */
 export function filtered<Row>(
   rows: readonly Row[],
   keys: readonly (keyof Row)[],
   text: string,
+  columns: readonly Column<Row>[],
 ): readonly Row[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean)
   if (words.length === 0) return rows
+  const constants = columns.filter(({ kind }) => kind === 'constant')
   return rows.filter((row) => {
     const all = keys
       .map((key) => `${row[key] ?? ''}\n${asStored(row)[key] ?? ''}`)
+      .concat(constants.map((column) => String(cellOf(row, column))))
       .join('\n')
       .toLowerCase()
     return words.every((word) => all.includes(word))

@@ -44,7 +44,7 @@ export function DataTable<Row>(props: DataTableProps<Row>): ReactNode {
   const [filter, setFilter] = useKept(`filter of ${label}`, '')
   const [wantedPage, setPage] = useState(1)
   const ordered = useMemo(() => sorted(rows, order), [rows, order])
-  const found = searched ? filtered(ordered, searched, filter) : ordered
+  const found = searched ? filtered(ordered, searched, filter, columns) : ordered
   const pageCount = Math.ceil(found.length / pageSize)
   const page = Math.max(Math.min(wantedPage, pageCount), 1)
   const shown = found.slice((page - 1) * pageSize, page * pageSize)

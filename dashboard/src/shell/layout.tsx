@@ -10,9 +10,10 @@ import { t } from '../text/language.ts'
 import { ClusterName } from './cluster-name.tsx'
 import { ErrorBoundary } from './error-boundary.tsx'
 import { GoTo } from './go-to.tsx'
-import { type Section, sections } from './pages.ts'
+import { menuGroups, type Section, sections } from './pages.ts'
 import { ColorButton, LanguageButton } from './preferences.tsx'
 import { hrefOf, useRoute } from './route.ts'
+import { useProtocols } from './use-protocols.ts'
 
 /** Header, navigation, and the page of the address. */
 export function Layout({ session }: { readonly session: Session }): ReactNode {
@@ -83,7 +84,10 @@ function Navigation({
   readonly current: Section | undefined
   readonly onChosen: () => void
 }): ReactNode {
-  return sections.map((section) => (
+  const isUsed = useProtocols()
+  const isShown = (section: Section): boolean =>
+    !section.protocol || isUsed[section.protocol] || section === current
+  const linkOf = (section: Section): ReactNode => (
     <NavLink
       key={section.page}
       href={hrefOf(section.page)}
@@ -94,8 +98,19 @@ function Navigation({
       variant="filled"
       onClick={onChosen}
       px={10}
+      py={4}
       bdrs="md"
     />
+  )
+  return menuGroups.map(({ pages, title }) => (
+    <Box key={title ?? ''} role="group" aria-label={title && t(title)}>
+      {title && (
+        <Text size="xs" fw={600} c="dimmed" px={10} pt={10} pb={2} aria-hidden>
+          {t(title)}
+        </Text>
+      )}
+      {pages.flatMap((page) => sections.filter((each) => each.page === page && isShown(each))).map(linkOf)}
+    </Box>
   ))
 }
 

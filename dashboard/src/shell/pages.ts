@@ -42,14 +42,17 @@ import { TopicPage } from '../pages/topics/topic-page.tsx'
 import { TopicsPage } from '../pages/topics/topics-page.tsx'
 import { UsersPage } from '../pages/users/users-page.tsx'
 import type { Phrase } from '../text/language.ts'
+import type { PageProtocol } from './use-protocols.ts'
 
-/** An entry of the navigation. */
+/** An entry of the navigation. `menuGroups` gives it its place. */
 export interface Section {
   /** Its name in addresses. */
   readonly page: string
   readonly title: Phrase
   readonly Icon: LucideIcon
   readonly List: ComponentType
+  /** The menu leaves the page out while this protocol is off and has no data. */
+  readonly protocol?: PageProtocol
   /** The page of one of its items. `by` is the parameter that names the item. */
   readonly detail?: { readonly page: string; readonly by: string; readonly View: ComponentType }
 }
@@ -90,6 +93,7 @@ export const sections: readonly Section[] = [
     title: 'AMQP queues',
     Icon: ListOrdered,
     List: QueuesPage,
+    protocol: 'amqp',
     detail: { page: 'queue', by: 'name', View: QueuePage },
   },
   {
@@ -97,6 +101,7 @@ export const sections: readonly Section[] = [
     title: 'AMQP exchanges',
     Icon: Split,
     List: ExchangesPage,
+    protocol: 'amqp',
     detail: { page: 'exchange', by: 'name', View: ExchangePage },
   },
   {
@@ -104,13 +109,24 @@ export const sections: readonly Section[] = [
     title: 'MQTT sessions',
     Icon: Cpu,
     List: SessionsPage,
+    protocol: 'mqtt',
     detail: { page: 'session', by: 'name', View: SessionPage },
   },
-  { page: 'mqtt', title: 'MQTT messages', Icon: FolderTree, List: MqttMessagesPage },
+  { page: 'mqtt', title: 'MQTT messages', Icon: FolderTree, List: MqttMessagesPage, protocol: 'mqtt' },
   { page: 'clients', title: 'Clients', Icon: Cable, List: ClientsPage },
   { page: 'brokers', title: 'Brokers', Icon: Server, List: BrokersPage },
   { page: 'cluster', title: 'Cluster', Icon: Network, List: ClusterPage },
   { page: 'users', title: 'Users and policies', Icon: ShieldCheck, List: UsersPage },
   { page: 'audit', title: 'Audit log', Icon: ScrollText, List: AuditPage },
   { page: 'settings', title: 'Settings', Icon: Settings, List: SettingsPage },
+]
+
+/** The menu: the pages by the task that they serve. */
+export const menuGroups: readonly { readonly title?: Phrase; readonly pages: readonly string[] }[] = [
+  { pages: [''] },
+  { title: 'Store and route', pages: ['topics', 'queues', 'exchanges'] },
+  { title: 'Find messages', pages: ['messages', 'mqtt', 'dead-letters', 'pending'] },
+  { title: 'Watch applications', pages: ['groups', 'clients', 'sessions'] },
+  { title: 'Run the cluster', pages: ['brokers', 'cluster', 'settings'] },
+  { title: 'Control access', pages: ['users', 'audit'] },
 ]

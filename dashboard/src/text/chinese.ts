@@ -21,6 +21,11 @@ export const chinese = {
   'Remove all': '全部移除',
   'This removes all policies, roles, permissions for virtual hosts and MQTT rules of {user}.':
     '这将移除 {user} 的所有策略、角色、虚拟主机权限和 MQTT 规则。',
+  'Store and route': '存储与路由',
+  'Find messages': '查找消息',
+  'Watch applications': '查看应用',
+  'Run the cluster': '集群运维',
+  'Control access': '访问控制',
   'Add rule': '添加规则',
   'Rules for devices': '设备规则',
   'No rules were found.': '未找到规则。',

@@ -35,8 +35,13 @@ export class Dialects {
 
   /** The dialects of the protocols that one broker listens for. Empty if the broker does not report them. */
   async enabledDialectsAt(address: string): Promise<readonly Dialect[]> {
-    const names = this.#client && (await this.#protocolsAt(new Cluster(this.#client), address))
+    const names = await this.protocolsAt(address)
     return names ? this.#dialectsNamed(names) : []
+  }
+
+  /** The protocols that one broker listens for, also those without a dialect. Undefined if it does not report them. */
+  async protocolsAt(address: string): Promise<readonly string[] | undefined> {
+    return this.#client && this.#protocolsAt(new Cluster(this.#client), address)
   }
 
   /** Decodes a message's protocol-specific content. Undefined if its properties and body already show everything. */

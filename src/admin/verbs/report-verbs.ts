@@ -24,7 +24,7 @@ import { brokerOptions } from './selection.ts'
 
 const brokerSummary = verb('broker', 'summary', {
   about: 'show role, rates, disk and memory of all brokers, also of slaves and members that are down',
-  options: brokerOptions,
+  options: { ...brokerOptions, protocols: flag('add the protocols that each broker serves') },
   api: { changes: false, rows: 'BrokerSummary' },
   mcp: {
     about: 'All brokers with role, version, rates and disk usage, also those that are down.',
@@ -32,8 +32,22 @@ const brokerSummary = verb('broker', 'summary', {
   },
   async run(context, input) {
     const survey = new ReportingCluster(context)
-    const rows = (await brokerSummaries(survey, input)).map((broker) => brokerRow(survey, broker))
-    const columns = ['broker', 'id', 'address', 'role', 'product', 'version']
+    const rows = await Promise.all(
+      (await brokerSummaries(survey, input)).map(async (broker): Promise<Row> => {
+        const { address, info } = broker
+        const served = input.protocols && info && address && (await context.dialects.protocolsAt(address))
+        return { ...brokerRow(survey, broker), ...(served && { protocols: served.join(',') || 'rocketmq' }) }
+      }),
+    )
+    const columns = [
+      'broker',
+      'id',
+      'address',
+      'role',
+      'product',
+      'version',
+      ...(input.protocols ? ['protocols'] : []),
+    ]
     const figures = ['inPerSecond', 'outPerSecond', 'diskPercent', 'memoryPercent', 'connections']
     // The memory breakdown is long, so show it only if a broker uses at least half of its memory.
     const isScarce = rows.some(({ memoryPercent }) => Number(memoryPercent) >= 50)

@@ -367,6 +367,7 @@ const brokerShapes = {
       ...undescribedFields(text, 'problem', 'version'),
     },
     product: text('TernMQ or RocketMQ'),
+    protocols: text('joined by commas. Only with the option protocols'),
     inPerSecond: decimal('messages. Left out for replicas, so that a sum counts each once'),
     outPerSecond: decimal('messages'),
     inTotal: count('messages since its start. Left out for replicas'),

@@ -11,6 +11,7 @@ import { VerbPanel } from '../../parts/panel.tsx'
 import { SearchForm } from '../../parts/search-form.tsx'
 import { TimeInput } from '../../parts/time-input.tsx'
 import { useFields } from '../../parts/use-fields.ts'
+import { constantText } from '../../text/constants.ts'
 import { numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 
@@ -34,10 +35,21 @@ const REFRESH_MS = 15_000
 export function AuditPage(): ReactNode {
   const { values, text, choice } = useFields({ kind: '', user: '', grep: '', from: '', to: '' })
   const [search, setSearch] = useState(values)
-  const query = useVerb<Entry>('broker audit', { ...search, max: LISTED_MAX }, { refreshMs: REFRESH_MS })
+  const [request, setRequest] = useState<string>()
+  const input = request === undefined ? search : { ...search, grep: '', request }
+  const query = useVerb<Entry>('broker audit', { ...input, max: LISTED_MAX }, { refreshMs: REFRESH_MS })
+  const submit = (): void => {
+    if (values === search) return void query.refetch()
+    // the server knows a request only by its constant
+    const known = [request, ...(query.data?.rows ?? []).map((row) => row.request)]
+    setRequest(
+      known.find((each) => each && constantText(each).toLowerCase() === values.grep.trim().toLowerCase()),
+    )
+    setSearch(values)
+  }
   return (
     <Page title={t('Audit log')}>
-      <SearchForm onSubmit={() => (values === search ? void query.refetch() : setSearch(values))}>
+      <SearchForm onSubmit={submit}>
         <TextInput label={t('User')} {...text('user')} />
         <TimeInput label={t('From')} isStart {...choice('from')} />
         <TimeInput label={t('Until')} {...choice('to')} />
@@ -48,7 +60,7 @@ export function AuditPage(): ReactNode {
         title={t('Changes, and reads of messages')}
         query={query}
         actions={
-          query.isSuccess && <ExportLinks verb="broker audit" input={{ ...search, max: EXPORTED_MAX }} />
+          query.isSuccess && <ExportLinks verb="broker audit" input={{ ...input, max: EXPORTED_MAX }} />
         }
       >
         {(rows) => (
@@ -98,10 +110,12 @@ function kinds(): { value: string; label: string }[] {
 
 function requestOf({ request, broker, brokerAddress, count }: Entry): ReactNode {
   const place = `${broker} ${brokerAddress}`
-  return linesOf(request, count > 1 ? `${place}, ${t('{count} times', { count: numberText(count) })}` : place)
+  // commands and exports have the constant
+  const name = <span title={request}>{constantText(request)}</span>
+  return linesOf(name, count > 1 ? `${place}, ${t('{count} times', { count: numberText(count) })}` : place)
 }
 
-function linesOf(first: Maybe<string>, second: Maybe<string>): ReactNode {
+function linesOf(first: ReactNode, second: Maybe<string>): ReactNode {
   return (
     <>
       {first || UNKNOWN}

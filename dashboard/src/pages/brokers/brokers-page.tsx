@@ -36,7 +36,7 @@ export function BrokersPage(): ReactNode {
               columns={[
                 { title: t('Broker'), key: 'broker' },
                 { title: t('State'), key: 'isUp', cell: stateOf },
-                { title: t('Role'), key: 'role' },
+                { title: t('Role'), key: 'role', kind: 'constant' },
                 { title: t('Address'), key: 'address' },
                 {
                   title: t('Version'),

@@ -41,7 +41,7 @@ export function Replication(): ReactNode {
                 cell: ({ broker, member }) => (member ? `${broker} ${member}` : broker),
               },
               { title: t('State'), key: 'isInSync', cell: stateOf },
-              { title: t('Role'), key: 'role' },
+              { title: t('Role'), key: 'role', kind: 'constant' },
               { title: t('Address'), key: 'address' },
               { title: t('Version'), key: 'version' },
               { title: t('Feature level'), key: 'featureLevel', kind: 'number' },

@@ -6,6 +6,7 @@ import type { Column } from '../../parts/columns.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { Notice, Pill } from '../../parts/notice.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
+import { constantText } from '../../text/constants.ts'
 import { isKnown } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 
@@ -53,7 +54,8 @@ export function Members({ group }: { readonly group: string }): ReactNode {
               {
                 title: t('Library'),
                 key: 'language',
-                cell: ({ language, version }) => [language, version].filter(Boolean).join(' '),
+                cell: ({ language, version }) =>
+                  [language && constantText(language), version].filter(Boolean).join(' '),
               },
             ]}
           />

@@ -8,6 +8,7 @@ import { NameInput } from '../../parts/name-input.tsx'
 import { Notice } from '../../parts/notice.tsx'
 import { TimeInput } from '../../parts/time-input.tsx'
 import { useFields } from '../../parts/use-fields.ts'
+import { constantText } from '../../text/constants.ts'
 import { t } from '../../text/language.ts'
 
 interface Sent {
@@ -82,7 +83,7 @@ function Receipt({
   const { broker, id, offset, queue, status } = sent
   return (
     <Notice tone={status === 'SEND_OK' ? 'good' : 'warning'}>
-      {t('The broker has responded with {status}. Message id:', { status })}{' '}
+      {t('The broker has responded with {status}. Message id:', { status: constantText(status) })}{' '}
       {/* a delayed message is not in its queue yet */}
       {isDelayed ? (
         id

@@ -8,6 +8,7 @@ import { useNames } from '../../parts/name-input.tsx'
 import { Notice } from '../../parts/notice.tsx'
 import { useBrokerGroups } from '../../parts/use-broker-groups.ts'
 import { useFields } from '../../parts/use-fields.ts'
+import { constantText } from '../../text/constants.ts'
 import { t } from '../../text/language.ts'
 import { SettingInputs } from './topic-settings.tsx'
 
@@ -56,7 +57,11 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
       {!topic && <TextInput data-autofocus label={t('Name')} required {...text('topic')} />}
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
         <TextInput label={t('Queues per broker')} type="number" min={1} {...text('queues')} />
-        <NativeSelect label={t('Type')} data={[...new Set([...TYPES, first.type])]} {...text('type')} />
+        <NativeSelect
+          label={t('Type')}
+          data={[...new Set([...TYPES, first.type])].map((value) => ({ value, label: constantText(value) }))}
+          {...text('type')}
+        />
         <NativeSelect
           label={t('Permissions')}
           data={perms.some(({ value }) => value === first.perm) ? perms : [...perms, first.perm]}

@@ -12,6 +12,7 @@ import { ErrorNotice, Notice, Pill } from '../../parts/notice.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { go, hrefOf, useRoute } from '../../shell/route.ts'
+import { constantText } from '../../text/constants.ts'
 import { bytesText, isKnown, numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { groupColumns } from '../groups/group-columns.tsx'
@@ -48,7 +49,7 @@ export function TopicPage(): ReactNode {
     <Page
       kind={t('Topic')}
       title={topic}
-      state={type && <Pill tone="plain">{type}</Pill>}
+      state={type && type !== 'UNSPECIFIED' && <Pill tone="plain">{constantText(type)}</Pill>}
       actions={<Actions topic={topic} summary={summary} />}
     >
       <Figures

@@ -51,6 +51,7 @@ export function TopicSettings({ query }: { readonly query: VerbQuery<TopicSettin
             {
               title: t('Value'),
               key: 'value',
+              kind: 'code',
               cell: ({ note, value }) => (note ? `${value} (${note})` : (value ?? t('Default'))),
             },
           ]}

@@ -51,7 +51,7 @@ export function TopicsPage(): ReactNode {
                 key: 'topic',
                 cell: ({ topic }) => <NameLink page="topic" name={topic} />,
               },
-              { title: t('Type'), key: 'type' },
+              { title: t('Type'), key: 'type', kind: 'constant' },
               { title: t('Queues'), key: 'queues', kind: 'number' },
               { title: t('Messages'), key: 'messages', kind: 'number' },
               { title: t('Size'), key: 'sizeBytes', kind: 'bytes', cell: sizeOf },
