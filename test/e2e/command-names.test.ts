@@ -117,4 +117,5 @@ it('ternmq --help fits one screen, and names each command [sweep]', async (t) =>
     [],
   )
   assert.equal((await run(t, 'help')).stdout, stdout)
+  assert.match((await run(t, '--help acl')).stdout, /^Usage: ternmq acl /)
 })

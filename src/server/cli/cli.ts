@@ -63,11 +63,13 @@ function withHelpFlag(words: readonly string[]): readonly string[] {
   if (words[0] === HELP_ALL) return ['start', HELP_ALL]
   if (isHelpOfAll(words)) return ['--help']
   // Rewrite `help topic list` to `topic list --help`, because commander would print the help of `topic`.
-  return words[0] === 'help' && words.length > 1 ? [...words.slice(1), '--help'] : words
+  return HELP_WORDS.has(words[0] ?? '') && words.length > 1 ? [...words.slice(1), '--help'] : words
 }
 
-function isHelpOfAll([first, second]: readonly string[]): boolean {
-  return first === 'help' && (second === 'all' || second === '--all')
+const HELP_WORDS: ReadonlySet<string> = new Set(['help', '--help', '-h'])
+
+function isHelpOfAll([first = '', second]: readonly string[]): boolean {
+  return HELP_WORDS.has(first) && (second === 'all' || second === '--all')
 }
 
 /** Runs the command that is called, and sets the exit code. */
