@@ -1,11 +1,13 @@
-// Keeps `ternmq mcp` with its SDK, `ternmq dashboard` and backups in bundles of their own, which no other command
-// loads. They get only settings from the command line, so each has its own copy of the client. Only errors are shared.
+// Keeps `ternmq mcp` with its SDK, `ternmq demo` with its clients, `ternmq dashboard` and backups in bundles of their own,
+// which no other command loads.
+// They get only settings from the command line, so each has its own copy of the client. Only errors are shared.
 import { join, resolve } from 'node:path'
 
 /** The name of each bundle, its entry point, and the function that this exports. */
 export const COMMANDS = [
   { name: 'mcp', entry: 'dist/server/mcp/mcp-code.js', serve: 'serveMcp' },
   { name: 'remote-dashboard', entry: 'dist/server/dashboard/remote-code.js', serve: 'serveDashboard' },
+  { name: 'demo', entry: 'dist/server/demo/demo-code.js', serve: 'runDemo' },
   { name: 'backup', entry: 'dist/server/cli/backup-code.js', serve: 'runBackupCommand' },
 ]
 

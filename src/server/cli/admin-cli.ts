@@ -21,6 +21,7 @@ import { DIALECTS } from '../dialects.ts'
 import { schemaLoaderOf } from '../schemas.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
+import { addDemoCommand } from './demo-command.ts'
 import { addMcpCommand } from './mcp-command.ts'
 import { readPrivateFile, writePrivateFile } from './private-file.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
@@ -48,6 +49,7 @@ export async function addAdminCli(
   if (isAlone) return
   for (const addCommand of [addDashboardCommand, addMcpCommand])
     addCommand(program, environment, (login) => securityOf(process.env, undefined, login))
+  addDemoCommand(program, environment)
   addBackupCommands(program, environment)
   addTierCommands(program, environment)
 }
