@@ -2,12 +2,14 @@ import type { ErrorKind } from '../base/errors.ts'
 import type { Clock, Endpoint } from '../base/host.ts'
 import type { UserFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
-import type { Cluster } from './cluster/cluster.ts'
+import type { BrokerChoice, Cluster } from './cluster/cluster.ts'
 import type { BrokerAddress } from './cluster/servers.ts'
+import type { ApplyRules, ModuleChange } from './cluster-file/change.ts'
 import type { Dialects } from './dialects/dialects.ts'
 import type { NameTranslator } from './dialects/name-translator.ts'
 import type { Report } from './doctor/report.ts'
 import type { BodySchemas } from './formats/schemas/body-schemas.ts'
+import type { YamlValue } from './formats/yaml/yaml-value.ts'
 import type { InputOf, OptionTable } from './option.ts'
 import type { RabbitmqLinks, UrlImport } from './rabbitmq-links.ts'
 import type { Machine } from './reports/capacity/machine.ts'
@@ -155,6 +157,9 @@ export interface VerbContext {
   readonly connectSource?: (name: string) => Promise<Cluster>
 }
 
+/** What a command needs to find and ask brokers. */
+export type ClusterContext = Pick<VerbContext, 'cluster' | 'dialects' | 'warn'>
+
 /** What a module adds to the commands of the core. A module exports it from `admin/tools.ts`, where the build finds it. */
 export interface ModuleTools {
   /** Adds the module's problems to `cluster problems`. Called for each broker that responds. */
@@ -163,8 +168,28 @@ export interface ModuleTools {
   checkMaster?(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void>
   /** Adds the module's cluster-wide checks to `doctor`. Called once, with the masters that respond. */
   checkCluster?(context: VerbContext, masters: readonly BrokerAddress[], report: Report): Promise<void>
+  /** Loads the module's parts of the files of `export`, `diff` and `apply`. */
+  fileParts?(): Promise<ModuleParts>
+  /** Names the module's messages on a master, which `import` cannot copy. */
+  uncopiedMessages?(cluster: Cluster, broker: BrokerAddress): Promise<{ name: string; reason: string }[]>
   /** Runs `import` for a source that is a URL. At most one module has this. */
   importFromUrl?(context: VerbContext, input: UrlImport): Promise<Output>
+}
+
+/** The parts of a cluster file that a module owns. `--prune` leaves a part alone that the file does not have. */
+export interface ModuleParts<Key extends string = string> {
+  readonly keys: readonly Key[]
+  /** Returns the parts that have entries. @throws ClientError */
+  fetch(context: ClusterContext, choice: BrokerChoice): Promise<Partial<Record<Key, object>>>
+  /**
+   * Returns the changes in the order in which they must be made. Called only if the file has one of the parts.
+   * @throws MqError invalidParameter with the position in the file
+   */
+  plan(
+    context: VerbContext,
+    input: BrokerChoice & ApplyRules,
+    parts: Readonly<Record<Key, YamlValue>>,
+  ): Promise<ModuleChange[]>
 }
 
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */

@@ -21,8 +21,9 @@ import {
   splitRightKey,
 } from './acl-file.ts'
 import { type BrokerContents, fetchBrokerContents } from './broker-contents.ts'
+import type { ApplyRules, Change } from './change.ts'
 import { type ClusterFile, type DesiredState, isRefusal } from './cluster-file.ts'
-import { type ApplyRules, type Change, changesOf } from './file-changes.ts'
+import { changesOf } from './file-changes.ts'
 import { type ByName, entryOf } from './file-entries.ts'
 import { type FileGroup, groupOfEntry, NEW_GROUP } from './group-entry.ts'
 import { isKafkaMember, keepCurrentQueueCounts } from './partition-counts.ts'

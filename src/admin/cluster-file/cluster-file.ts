@@ -18,21 +18,29 @@ const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const
 
 /** The desired state of a broker, read from a cluster file. Fields that the file omits keep their current value. */
 export class DesiredState {
+  /** All parts of the file, also those of modules. */
+  readonly parts: Readonly<Record<string, YamlValue>>
   readonly #fields: Record<keyof ClusterFile, YamlValue>
   readonly #nameTranslator: NameTranslator
   readonly #dialects: readonly Dialect[]
 
   /** @throws MqError invalidParameter with the position in the file */
-  constructor(file: UserFile, spelling: NameTranslator, dialects: readonly Dialect[]) {
+  constructor(
+    file: UserFile,
+    spelling: NameTranslator,
+    dialects: readonly Dialect[],
+    moduleKeys: readonly string[],
+  ) {
     this.#dialects = dialects
     this.#nameTranslator = spelling
     const content = readYaml(file)
     // Accept the key `done`, so that the output of `export --json`, which has that extra key, can be applied.
-    this.#fields = content.fields(content.table().has('done') ? [...PARTS, 'done'] : PARTS)
+    this.parts = content.fields([...PARTS, ...moduleKeys, ...(content.table().has('done') ? ['done'] : [])])
+    this.#fields = this.parts as Record<keyof ClusterFile, YamlValue>
   }
 
   get isEmpty(): boolean {
-    return !PARTS.some((part) => this.#fields[part].given)
+    return !Object.entries(this.parts).some(([key, part]) => key !== 'done' && part.given)
   }
 
   get hasAcl(): boolean {
@@ -97,13 +105,17 @@ export class DesiredState {
       if (!isRefusal(error)) throw error
       const entry =
         this.#fields[part].table().get(this.#nameTranslator.cachedShownName(name)) ?? this.#fields[part]
-      const { message } = entry.error(`was refused: ${error.message}`)
-      throw new MqError(
-        'refused',
-        `${message}\n  Other changes may have been made. ternmq diff shows those that are left.`,
-      )
+      throw refusedEntryError(entry, error)
     }
   }
+}
+
+export function refusedEntryError(entry: YamlValue, error: ClientError): MqError {
+  const { message } = entry.error(`was refused: ${error.message}`)
+  return new MqError(
+    'refused',
+    `${message}\n  Other changes may have been made. ternmq diff shows those that are left.`,
+  )
 }
 
 /** Whether a broker has refused the content of a request. */

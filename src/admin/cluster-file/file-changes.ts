@@ -1,28 +1,14 @@
 import { JsonOnly, type Row } from '../verb.ts'
 import { type FileAcl, type FileUser, flatRights } from './acl-file.ts'
 import type { BrokerContents } from './broker-contents.ts'
+import type { ApplyRules, Change } from './change.ts'
 import type { ClusterFile } from './cluster-file.ts'
 import { type ByName, entryOf } from './file-entries.ts'
 import { NEW_GROUP } from './group-entry.ts'
 import { NEW_TOPIC } from './topic-entry.ts'
 
-/** A difference between a broker and a file. */
-export interface Change {
-  readonly change: 'create' | 'change' | 'delete'
-  readonly what: 'topic' | 'group' | 'user' | 'right' | 'default right'
-  readonly name: string
-  readonly before: object | undefined
-  readonly now: object | undefined
-}
-
-/** The options for applying a cluster file to a broker. */
-export interface ApplyRules {
-  readonly prune: boolean
-  readonly setPasswords: boolean
-}
-
 /** The placeholder that is printed instead of a password. */
-const PASSWORD_PLACEHOLDER = '(from the file)'
+export const PASSWORD_PLACEHOLDER = '(from the file)'
 
 /** Computes the changes that make a broker match a cluster file. */
 export function changesOf(

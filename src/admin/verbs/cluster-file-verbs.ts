@@ -3,8 +3,10 @@ import { terminalLines } from '../../base/written/terminal-text.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
+import type { Change, ModuleChange } from '../cluster-file/change.ts'
 import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
-import { type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
+import { jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
+import { fetchModuleParts } from '../cluster-file/module-parts.ts'
 import { unevenPartitionsWarning } from '../cluster-file/partition-counts.ts'
 import { yamlLines } from '../formats/yaml/yaml-text.ts'
 import { flag, required, text } from '../option.ts'
@@ -16,10 +18,10 @@ import { ClusterPlan } from './cluster-plan.ts'
 import { describePendingLoss } from './pruned-pending.ts'
 import { brokerOptions } from './selection.ts'
 
-const file = required('file', 'YAML file with topics, groups, users and permissions')
+const file = required('file', 'YAML file with topics, groups, users, permissions, virtual hosts and devices')
 
 const exportVerb = verb('', 'export', {
-  about: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
+  about: 'write topics, groups, users, permissions, virtual hosts and devices as YAML, without secrets',
   options: {
     ...brokerOptions,
     file: text(
@@ -43,15 +45,16 @@ const exportVerb = verb('', 'export', {
     const cluster = new ScopedCluster(context, input)
     const masters = await cluster.masters(input)
     const [{ address, brokerName }, ...others] = masters as [BrokerAddress, ...BrokerAddress[]]
-    const parts = await exportedParts(cluster, address)
-    const found = await Promise.all(others.map((other) => differenceOf(cluster, other, parts)))
+    const own = await exportedParts(cluster, address)
+    const found = await Promise.all(others.map((other) => differenceOf(cluster, other, own)))
     const lines = found.filter((line) => line !== undefined)
     if (lines.length > 0) {
       const risk = `Export each broker with --broker, and apply this file with --broker ${brokerName}: on the others, --prune deletes what it lacks.`
       warn([`Only ${brokerName} is exported, and the brokers differ.`, ...lines, risk].join('\n  '))
     }
-    const uneven = await unevenPartitionsWarning(cluster, masters, Object.keys(parts.topics ?? {}))
+    const uneven = await unevenPartitionsWarning(cluster, masters, Object.keys(own.topics ?? {}))
     if (uneven) warn(uneven)
+    const parts = { ...own, ...(await fetchModuleParts(context, input)) }
     if (input.file === undefined)
       return done(
         yamlLines(parts),
@@ -84,7 +87,7 @@ const diff = verb('', 'diff', {
 })
 
 const apply = verb('', 'apply', {
-  about: 'change the topics, groups, users and permissions of brokers to those of a file',
+  about: 'change topics, groups, users, permissions, virtual hosts and devices to those of a file',
   empty: 'No differences. Nothing was changed.',
   options: {
     file,
@@ -98,8 +101,10 @@ const apply = verb('', 'apply', {
   destroys: (input) => (input.prune && !input.dryRun ? input.file : undefined),
   effect: pruneEffect,
   async question(context, input) {
-    const { plans } = await ClusterPlan.of(context, input)
-    return [pruneEffect(input), ...(await describePendingLoss(context.cluster, plans))].join(' ')
+    const plan = await ClusterPlan.of(context, input)
+    const kinds = new Set(plan.moduleChanges.flatMap(({ change, what }) => (change === 'delete' ? what : [])))
+    const others = kinds.size > 0 ? [`It also deletes entries of these kinds: ${[...kinds].join(', ')}.`] : []
+    return [pruneEffect(input), ...others, ...(await describePendingLoss(context.cluster, plan))].join(' ')
   },
   async run(context, input) {
     const plan = await ClusterPlan.of(context, input)
@@ -109,19 +114,24 @@ const apply = verb('', 'apply', {
       context,
       topics.flatMap((change) => entryChanges(context.dialects.all, change)),
     )
-    const count = plans.reduce((sum, { changes }) => sum + changes.length, 0)
+    const count = plans.reduce((sum, { changes }) => sum + changes.length, plan.moduleChanges.length)
     if (input.dryRun) return previewTable(plan, count > 0 ? ['Nothing was changed.'] : [], context)
     const { failure, notes } = await plan.apply()
     if (failure === undefined)
       return changeTable(
-        plans,
+        plan,
         count > 0 ? [...notes, `Applied ${countText(count, 'change')}.`] : notes,
         context,
       )
     const made = plans.map(({ broker, appliedChanges: changes }) => ({ broker, changes }))
-    const madeCount = made.flatMap(({ changes }) => changes).length
+    const moduleChanges = [...plan.appliedModuleChanges]
+    const madeCount = made.flatMap(({ changes }) => changes).length + moduleChanges.length
     if (madeCount < count) notes.push(`Applied only these ${madeCount} of ${countText(count, 'change')}.`)
-    return { ...changeTable(made, notes, context), empty: 'Nothing was changed.', failure }
+    return {
+      ...changeTable({ plans: made, moduleChanges }, notes, context),
+      empty: 'Nothing was changed.',
+      failure,
+    }
   },
 })
 
@@ -136,8 +146,8 @@ async function previewTable(
   notes: readonly string[],
   context: VerbContext,
 ): Promise<Output> {
-  const plans = plan.preview()
-  return changeTable(plans, [...(await describePendingLoss(context.cluster, plans)), ...notes], context)
+  plan.checkCompared()
+  return changeTable(plan, [...(await describePendingLoss(context.cluster, plan)), ...notes], context)
 }
 
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
@@ -158,14 +168,21 @@ function spreadTopicsWarning(plans: readonly ShownPlan[]): string {
 }
 
 function changeTable(
-  plans: readonly ShownPlan[],
+  {
+    moduleChanges,
+    plans,
+  }: { readonly plans: readonly ShownPlan[]; readonly moduleChanges: readonly ModuleChange[] },
   notes: readonly string[],
   { user }: VerbContext,
 ): Output & { kind: 'table' } {
+  const all = [
+    ...plans.flatMap(({ broker: { brokerName }, changes }) =>
+      changes.map((each) => ({ ...each, brokerName })),
+    ),
+    ...moduleChanges,
+  ]
   const rowsBy = (rowsOf: (change: Change) => Row | Row[]): Row[] =>
-    plans.flatMap(({ broker, changes }) =>
-      changes.flatMap(rowsOf).map((row) => ({ broker: broker.brokerName, ...row })),
-    )
+    all.flatMap((change) => [rowsOf(change)].flat().map((row) => ({ broker: change.brokerName, ...row })))
   const kept = firstFew([...new Set(plans.flatMap(({ keptPasswords }) => keptPasswords ?? []))]).join(', ')
   const passwords =
     kept && `Passwords of existing users cannot be compared: ${kept}. apply --set-passwords sets them.`

@@ -6,8 +6,9 @@ import { type BrokerAddress, isUnreachableError } from '../cluster/cluster.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { BrokerPlan } from '../cluster-file/broker-plan.ts'
+import type { ApplyRules, Change, ModuleChange } from '../cluster-file/change.ts'
 import { DesiredState } from '../cluster-file/cluster-file.ts'
-import type { ApplyRules, Change } from '../cluster-file/file-changes.ts'
+import { applyModuleChanges, modulePartsOf } from '../cluster-file/module-parts.ts'
 import { ensureQueueLists } from '../topics/queue-lists.ts'
 import { type UserServerChoice, UserServers } from '../users/user-servers.ts'
 import type { VerbContext } from '../verb.ts'
@@ -15,6 +16,8 @@ import type { VerbContext } from '../verb.ts'
 /** The changes needed to apply a cluster file to the selected masters, and to other servers that store users. */
 export class ClusterPlan {
   readonly plans: BrokerPlan[] = []
+  readonly moduleChanges: ModuleChange[] = []
+  readonly appliedModuleChanges: Set<ModuleChange> = new Set()
   readonly #context: VerbContext
   /** The servers that store users. Undefined if the cluster file has neither users nor permissions. */
   readonly #servers: UserServers | undefined
@@ -31,7 +34,13 @@ export class ClusterPlan {
   ): Promise<ClusterPlan> {
     const cluster = new ScopedCluster(context, input)
     const { dialects, readFile, spelling, user: caller } = context
-    const file = new DesiredState(readFile(input.file), spelling, dialects.all)
+    const modules = await modulePartsOf(context)
+    const file = new DesiredState(
+      readFile(input.file),
+      spelling,
+      dialects.all,
+      modules.flatMap(({ keys }) => keys),
+    )
     // A failed export leaves an empty file, and pruning to that file would delete everything.
     if (input.prune && file.isEmpty)
       throw new ClientError(
@@ -64,6 +73,8 @@ export class ClusterPlan {
         whole.#recordServerFailure(broker, error)
       }
     if (servers && plans[0]) await whole.#planUserOnlyServers(servers, plans[0])
+    for (const parts of modules.filter(({ keys }) => keys.some((key) => file.parts[key]?.whole)))
+      pushAll(whole.moduleChanges, await parts.plan(context, input, file.parts))
     return whole
   }
 
@@ -95,14 +106,10 @@ export class ClusterPlan {
     }
   }
 
-  /**
-   * Returns the plans for a dry run.
-   * @throws MqError refused if a server could not be compared with the file
-   */
-  preview(): readonly BrokerPlan[] {
+  /** @throws MqError refused if a server could not be compared with the file */
+  checkCompared(): void {
     if (this.#servers?.hasMissedServers)
       throw new MqError('refused', `The file could not be compared with ${this.#servers.missedServersText}.`)
-    return this.plans
   }
 
   /** Applies the plans. If the file has users, a failing server does not stop the changes on the other servers. */
@@ -122,20 +129,22 @@ export class ClusterPlan {
       await applyAll(this.plans.filter(({ isUsersOnly }) => !isUsersOnly))
       const ordered = applied.flatMap(({ orderedTopics }) => orderedTopics)
       pushAll(notes, firstFew(await ensureQueueLists(this.#context.cluster, ordered)))
+      await applyModuleChanges(this.moduleChanges, this.appliedModuleChanges)
     } catch (error) {
-      if (
-        !(error instanceof MqError) ||
-        this.plans.every(({ appliedChanges }) => appliedChanges.length === 0)
-      )
-        throw error
+      if (!(error instanceof MqError) || !this.#hasApplied) throw error
       return { notes, failure: error.message }
     }
     // Change users on slaves and NameServers last: earlier steps need NameServers that accept the caller's old secret.
     if (applied.length > 0) await applyAll(this.plans.filter(({ isUsersOnly }) => isUsersOnly))
     await this.#servers?.awaitSlaves()
-    if (this.plans.every(({ appliedChanges }) => appliedChanges.length === 0))
-      this.#servers?.markLaggingAsMissed()
+    if (!this.#hasApplied) this.#servers?.markLaggingAsMissed()
     return { notes, failure: this.#servers?.failure(applied.map(({ broker }) => broker)) }
+  }
+
+  get #hasApplied(): boolean {
+    return (
+      this.appliedModuleChanges.size > 0 || this.plans.some(({ appliedChanges }) => appliedChanges.length > 0)
+    )
   }
 
   #recordServerFailure(server: BrokerAddress, error: unknown): void {

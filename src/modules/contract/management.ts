@@ -12,6 +12,7 @@ import type { ProcessUsage } from '../../base/process-usage.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { LeaderHistory } from '../../broker/tables/audit/leader-history.ts'
 import type { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { HandlersByCode, Request } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 
@@ -94,6 +95,7 @@ export interface VisibleQueues {
 /** Dependencies of the handlers of admin requests. */
 export interface AdminParts {
   readonly broker: Broker
+  readonly cluster: Cluster
   readonly access: AccessControl
   readonly management: Management
   /** Identifies the sender of a request, whose signature has already been verified. */

@@ -169,6 +169,19 @@ export class YamlValue {
     return kind === 'text' ? this.text() : null
   }
 
+  /** Reads a value whose type the file decides, as in JSON: a number, `true` or `false` in quotes is a text. */
+  toTypedValue(): unknown {
+    const { kind } = this
+    if (kind === 'list') return this.list().map((item) => item.toTypedValue())
+    if (kind === 'table')
+      return Object.fromEntries([...this.table()].map(([name, each]) => [name, each.toTypedValue()]))
+    if (kind === 'nothing') return null
+    const text = this.text()
+    const isPlain = isScalar(this.#node) && this.#node.type === 'PLAIN'
+    if (isPlain && /^(true|false)$/i.test(text)) return this.flag()
+    return isPlain && /^-?\d+(\.\d+)?(e[-+]?\d+)?$/i.test(text) ? Number(text) : text
+  }
+
   /** Runs a function, and adds this value's file position to any MqError that it throws. */
   check<Result>(read: () => Result): Result {
     try {

@@ -1,4 +1,4 @@
-// These calls admit any user, because their handlers check the virtual host's permissions.
+// Most calls admit any user, because their handlers check the virtual host's permissions.
 
 import { adminCalls } from '../../../auth/requests/admin-call.ts'
 import { asChange, asQuery } from '../../../auth/requests/declaration.ts'
@@ -30,5 +30,8 @@ export const amqpCalls = adminCalls({
   TERN_LIST_BINDINGS: [31_115, QUERY],
   TERN_CREATE_BINDING: [31_116, CHANGE],
   TERN_DELETE_BINDING: [31_117, CHANGE],
+  TERN_LIST_DEFINITIONS: [31_160, asQuery(onCluster('Get'), { audit: 'lookups' })],
+  TERN_PUT_DEFINITION: [31_161, asChange(onCluster('Update'))],
+  TERN_DELETE_DEFINITION: [31_162, asChange(onCluster('Update'))],
   TERN_REPORT_QUEUES: [31_118, asQuery(onCluster('Get'))],
 })

@@ -21,6 +21,15 @@ const REMEDIES: Readonly<Partial<Record<Problem['kind'], string>>> = {
 export const amqpTools: ModuleTools = {
   problems: async (cluster, broker) => queueProblems(broker.brokerName, await queueReportOf(cluster, broker)),
   checkMaster: checkQueues,
+  fileParts: async () => (await import('./cluster-file/vhost-parts.ts')).vhostParts,
+  async uncopiedMessages(cluster, broker) {
+    const { ready = 0, unacked = 0 } = (await queueReportOf(cluster, broker)) ?? {}
+    const reason =
+      'The queues of AMQP, JMS and STOMP are not copied. Let their consumers empty them, or move the whole store with ternmq backup.'
+    return ready + unacked > 0
+      ? [{ name: `in queues (${ready + unacked} on ${broker.brokerName})`, reason }]
+      : []
+  },
   importFromUrl: async (context, input) =>
     (await import('./rabbitmq/rabbitmq-import.ts')).importRabbitmq(context, input),
 }

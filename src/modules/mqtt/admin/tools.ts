@@ -11,6 +11,14 @@ export const mqttTools: ModuleTools = {
   problems: async (cluster, broker) =>
     sessionProblems(broker.brokerName, await sessionsReportOf(cluster, broker)),
   checkMaster: checkSessions,
+  fileParts: async () => (await import('./device-parts.ts')).deviceParts,
+  async uncopiedMessages(cluster, broker) {
+    const { retained = 0, sessions = 0 } = (await sessionsReportOf(cluster, broker)) ?? {}
+    const name = `of MQTT (${countText(sessions, 'session')} and ${retained} retained on ${broker.brokerName})`
+    const reason =
+      'MQTT sessions and retained messages are not copied. To keep them, move the whole store with ternmq backup.'
+    return sessions + retained > 0 ? [{ name, reason }] : []
+  },
 }
 
 /** The doctor's MQTT check. Dropped messages are only a warning, because one offline device can cause them. */

@@ -67,7 +67,7 @@ export class RocketmqService implements Service {
         [TERNMQ_VERSION_INFO]: broker.store.features.release.version,
       }),
     })
-    const parts: AdminParts = { access, broker, management, senders: gateway.senders }
+    const parts: AdminParts = { access, broker, cluster, management, senders: gateway.senders }
     const ofQueues = management.requests.find((each) => each.visibleQueues)
     const visibleQueues = (request: Request): VisibleQueues =>
       ofQueues?.visibleQueues?.(parts, request) ?? NO_QUEUES

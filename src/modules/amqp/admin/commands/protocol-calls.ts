@@ -1,7 +1,7 @@
 import type { BrokerAddress, BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
 import type { RequestId } from '../../../../admin/cluster/servers.ts'
 import { type Option, text } from '../../../../admin/option.ts'
-import type { VerbContext } from '../../../../admin/verb.ts'
+import type { ClusterContext, VerbContext } from '../../../../admin/verb.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { JsonTable } from '../../model/types/vhost-reports.ts'
@@ -10,7 +10,7 @@ import { locateVhost, vhostMasterOf } from './vhost-location.ts'
 interface ProtocolCalls {
   readonly options: Readonly<Record<keyof BrokerChoice, Option<string | undefined>>>
   /** Finds a broker with the protocol's port. Falls back to the first master, whose store may still have its data. */
-  entryBrokerOf(context: VerbContext, choice: BrokerChoice): Promise<string>
+  entryBrokerOf(context: ClusterContext, choice: BrokerChoice): Promise<string>
   /** Returns the address of the broker that has a virtual host. The default one, `/`, also has the MQTT sessions. */
   addressOf(context: VerbContext, choice: BrokerChoice & { readonly vhost?: unknown }): Promise<string>
   /** Sends a request to the virtual host's broker. The command's other options become header fields. */

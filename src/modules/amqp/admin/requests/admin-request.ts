@@ -6,6 +6,7 @@ import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { AdminParts, VisibleQueues } from '../../../contract/management.ts'
+import type { DefinitionEntries } from '../../amqp091/management/definitions/definition-entries.ts'
 import { VhostPermit } from '../../model/access/vhost-permit.ts'
 import { type AmqpModel, amqpModel } from '../../model/amqp-model.ts'
 import { type Actor, OPERATOR } from '../../model/types/clients.ts'
@@ -49,6 +50,19 @@ export class AdminRequest implements Actor, VisibleQueues {
 
   get isAdministrator(): boolean {
     return this.login.hasTag('administrator')
+  }
+
+  requireAdministrator(action: string): void {
+    const { isAdministrator, login } = this
+    if (!isAdministrator)
+      throw login.caller.deny(`user '${login.name}' needs the tag administrator to ${action} virtual hosts`)
+  }
+
+  async definitions(): Promise<DefinitionEntries> {
+    const { DefinitionEntries } = await import('../../amqp091/management/management-code.ts')
+    this.requireAdministrator('export or apply')
+    const { broker, cluster, management } = this.#parts
+    return new DefinitionEntries({ accounts: management.hostAccounts, broker, cluster }, this.login, this)
   }
 
   /** The identity for queue access. Only an administrator may use a connection's exclusive queue. */

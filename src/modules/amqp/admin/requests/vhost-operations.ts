@@ -1,7 +1,7 @@
 import type { Broker } from '../../../../broker/broker.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import type { VhostLocation } from '../../model/types/vhost-reports.ts'
-import type { AdminRequest, VhostOperations } from './admin-request.ts'
+import type { VhostOperations } from './admin-request.ts'
 import { nameOf, queueTypeOf, readShortString } from './vhost-fields.ts'
 import { requestedPage } from './vhost-page.ts'
 
@@ -23,7 +23,7 @@ export const vhostOperations: VhostOperations<
   }),
 
   async TERN_CREATE_VHOST(request, adminRequest) {
-    requireAdministrator(adminRequest)
+    adminRequest.requireAdministrator('change')
     adminRequest.requirePort()
     const defaultQueueType = queueTypeOf(request, 'queueType')
     const settings = {
@@ -37,7 +37,7 @@ export const vhostOperations: VhostOperations<
   },
 
   async TERN_DELETE_VHOST(request, adminRequest) {
-    requireAdministrator(adminRequest)
+    adminRequest.requireAdministrator('change')
     adminRequest.requirePort()
     const [{ catalogue }, { vhostDirectory }, name] = [
       adminRequest.broker,
@@ -76,9 +76,4 @@ function rowOf(broker: Broker, name: string, group: string): object {
     limits: settings?.limits,
     broker: group,
   }
-}
-
-function requireAdministrator({ isAdministrator, login }: AdminRequest): void {
-  if (!isAdministrator)
-    throw login.caller.deny(`user '${login.name}' needs the tag administrator to change virtual hosts`)
 }

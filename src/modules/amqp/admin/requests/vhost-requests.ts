@@ -5,6 +5,7 @@ import type { QueueReport } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
 import { AdminRequest, type VhostOperation } from './admin-request.ts'
 import { bindingOperations } from './binding-operations.ts'
+import { definitionOperations } from './definition-operations.ts'
 import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
 import { vhostVerdict } from './permission-verdict.ts'
@@ -19,6 +20,7 @@ const operations: Readonly<Record<RequestName, VhostOperation>> = {
   ...messageOperations,
   ...exchangeOperations,
   ...bindingOperations,
+  ...definitionOperations,
   async TERN_REPORT_QUEUES(_, adminRequest): Promise<QueueReport> {
     const report = await queueCensus(adminRequest.broker)
     const unattended = report.largest.filter(({ consumers, ready }) => ready > 0 && consumers === 0)

@@ -2,7 +2,7 @@ import type { BrokerAddress, BrokerChoice, Fields } from '../../../../admin/clus
 import type { RequestId } from '../../../../admin/cluster/servers.ts'
 import { text } from '../../../../admin/option.ts'
 import { JoinedServers, oncePerCatalogue } from '../../../../admin/users/joined-servers.ts'
-import type { VerbContext } from '../../../../admin/verb.ts'
+import type { ClusterContext, VerbContext } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 
@@ -13,12 +13,20 @@ export const brokerOptions = {
   broker: text('broker', 'the broker, by name or host:port (default: those that serve MQTT)'),
 }
 
-/** Returns the chosen masters that serve MQTT, or the only master. The result is never empty. */
-async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promise<readonly BrokerAddress[]> {
+/** Returns the chosen masters that serve MQTT, or the only master. */
+export async function mqttMasters(
+  context: ClusterContext,
+  choice: BrokerChoice,
+): Promise<readonly BrokerAddress[]> {
   const masters = await context.cluster.masters(choice)
   if (masters.length === 1) return masters
   const served = await Promise.all(masters.map(({ address }) => context.dialects.enabledDialectsAt(address)))
-  const serving = masters.filter((_, index) => served[index]?.some(({ name }) => name === 'mqtt'))
+  return masters.filter((_, index) => served[index]?.some(({ name }) => name === 'mqtt'))
+}
+
+/** The result is never empty. */
+async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promise<readonly BrokerAddress[]> {
+  const serving = await mqttMasters(context, choice)
   if (serving.length > 0) return serving
   throw new MqError('invalidParameter', 'No running master has mqttListenPort. Choose one with --broker.')
 }

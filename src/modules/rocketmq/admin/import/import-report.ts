@@ -14,6 +14,7 @@ export interface SkippedItem {
     | 'offset'
     | 'transactions'
     | 'broker'
+    | 'definition'
   readonly name: string
   /** One sentence with the cause, and one with what to do. */
   readonly reason: string

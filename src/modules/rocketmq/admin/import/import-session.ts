@@ -8,6 +8,7 @@ import { type BrokerPairs, brokerPairsOf, storePairs } from './broker-pairs.ts'
 import type { DelayImport } from './delay-import.ts'
 import { attemptOrReport, type ImportJob } from './import-job.ts'
 import { inspectSourceGroups, reportUnimportedData } from './left-behind.ts'
+import { reportModuleData } from './module-data.ts'
 import { importQueueLists } from './order-import.ts'
 import { PartitionImport } from './partition-import.ts'
 import { ImportSelection } from './selection.ts'
@@ -93,6 +94,7 @@ export class ImportSession {
         for (const group of await inspectSourceGroups(job, source, this.#selection.groups))
           connected.add(group)
         await reportUnimportedData(job, source, this.#selection)
+        await reportModuleData(job, source)
       })
     for (const broker of this.#brokers.filter((each) => this.#sourcesOf(each).length === 0))
       job.report.addSkipped({

@@ -364,7 +364,7 @@ export function isBuiltIn(name: string): boolean {
   return name === '' || name.startsWith('amq.')
 }
 
-function limitsAt(fields: JsonFields, name: string): Record<string, number> {
+export function limitsAt(fields: JsonFields, name: string): Record<string, number> {
   return Object.fromEntries(
     Object.entries(unwatchedAt(fields, name).whole).map(([key, value]) => [key, readInteger(value, key)]),
   )

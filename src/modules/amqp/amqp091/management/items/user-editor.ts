@@ -38,12 +38,12 @@ interface StagedUser {
  * whole, so changes are collected until `commit`, which must follow in the same turn.
  */
 export class UserEditor {
-  readonly #target: ManagementTarget
+  readonly #target: Omit<ManagementTarget, 'ignored'>
   readonly #administrator: VhostLogin | undefined
   readonly #changes = new Map<string, StagedUser>()
 
   /** @param by the administrator. Undefined for the import at startup */
-  constructor(target: ManagementTarget, by: VhostLogin | undefined) {
+  constructor(target: Omit<ManagementTarget, 'ignored'>, by: VhostLogin | undefined) {
     this.#target = target
     this.#administrator = by
   }
@@ -63,12 +63,16 @@ export class UserEditor {
   /** Creates or updates a user. @returns whether the user is new */
   putUser(name: string, credential: Credential, tags: readonly string[]): boolean {
     checkUsername(name, true)
-    if (tags.join().length > TAGS_LENGTH_MAX)
-      throw new MqError('invalidParameter', `tags may have ${TAGS_LENGTH_MAX} characters`)
+    checkTags(tags)
     const before = this.#grantsOf(name)
     const hashes = this.#hashesFor(name, credential)
     this.#stage(name, () => ({ tags }), hashes)
     return !before
+  }
+
+  setTags(name: string, tags: readonly string[]): void {
+    checkTags(tags)
+    this.change(name, () => ({ tags }))
   }
 
   /** Sets a user's permission in a virtual host. @returns whether the permission is new */
@@ -220,6 +224,11 @@ function storeUser({ users }: UserTables, name: string, { edits, grants, hashes,
     throw new MqError('busy', `user '${name}' was changed meanwhile. Repeat the request`)
   if (user) users.update(name, { grants: edits.reduce(edited, user.grants ?? NO_GRANTS), hashes })
   else users.create(name, { grants, hashes })
+}
+
+function checkTags(tags: readonly string[]): void {
+  if (tags.join().length > TAGS_LENGTH_MAX)
+    throw new MqError('invalidParameter', `tags may have ${TAGS_LENGTH_MAX} characters`)
 }
 
 function edited(grants: VhostGrants, edit: GrantEdit): VhostGrants {
