@@ -111,7 +111,7 @@ export class CommandLine {
       readFile: (path) => Buffer.from(this.files.get(path)),
       readFileIfThere: (path) => this.files.has(path) && Buffer.from(this.files.get(path)),
       writeFile: (path, content) => this.files.set(path, content),
-      storeTool: async () => ({ setAside: () => this.setAside, segmentsAside: () => undefined }),
+      storeTool: async () => ({ setAside: () => this.setAside, savedSegmentsDir: () => undefined }),
       connect: (namesrv) => connect({ namesrv, log: silent, ...this.#credentials }),
     }
   }
