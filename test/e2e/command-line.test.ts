@@ -62,7 +62,15 @@ describe('help', () => {
         return [heading, lines.flatMap((line) => /^ {2}([\w-]+)/.exec(line)?.[1] ?? [])]
       }),
     )
-    assert.deepEqual(groups.get('Servers:'), ['start', 'namesrv', 'broker', 'mqshutdown', 'dashboard', 'mcp'])
+    assert.deepEqual(groups.get('Servers:'), [
+      'start',
+      'namesrv',
+      'broker',
+      'mqshutdown',
+      'dashboard',
+      'mcp',
+      'demo',
+    ])
     const listed = [...(groups.get('Cluster commands:') ?? []), ...(groups.get('RocketMQ only:') ?? [])]
     assert.deepEqual(
       listed,

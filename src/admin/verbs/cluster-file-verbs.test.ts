@@ -13,7 +13,9 @@ it('each preview of --prune counts the pending messages of what it deletes, on a
     { change: 'change', what: 'group', name: 'kept' },
   ]
   const plans = ['a', 'b'].map((brokerName) => ({ broker: { brokerName, address: brokerName }, changes }))
-  t.mock.method(ClusterPlan, 'of', async () => Object.create({ plans, preview: () => plans }))
+  t.mock.method(ClusterPlan, 'of', async () =>
+    Object.create({ plans, moduleChanges: [], checkCompared: () => undefined }),
+  )
   const broker = async (_address: string, _code: number, { group, topic }: Fields) => {
     const counts = { delayed: Number(topic === 'orders'), half: 0, held: 0, retries: group ? 2 : 0 }
     return { body: Buffer.from(JSON.stringify({ ...counts, isPartial: false })) }
