@@ -10,6 +10,10 @@ const KINDS_BY_FORM: Readonly<Record<string, NameKind>> = { '<topic>': 'topic', 
 /** Matches a word in a sentence that could be a stored topic or group name. */
 export const STORED_NAME = /[\w%|-]+/g
 
+/** Matches where a sentence or a suggested command names something else than a topic or a group. */
+const OTHER_NAMES =
+  /\bternmq (?:queue|exchange|vhost|session|retained|device|mqtt) .*?(?= --topic|\)|$)|(?<![\w%|.-])(?:queue|stream|exchange|session|subscription|v?host|user|role|client|device|member)[ :=](?:'[^']*'|(?!topic |group )\S+)/gim
+
 /** Matches names that people can read and type. Other names, which clients can choose, are shown as their alias. */
 const READABLE_NAME = /^[^\p{C}\s]+( [^\p{C}\s]+)*$/u
 
@@ -111,10 +115,11 @@ export class NameTranslator {
     return answer !== undefined && (answer === typed || this.cachedShownName(answer) === typed)
   }
 
-  /** Replaces known stored names in a sentence with their user-facing names. */
+  /** Replaces known stored names in a sentence with their user-facing names, except where they name something else. */
   translateText(text: string): string {
-    return text.replace(STORED_NAME, (word) => {
-      const name = this.cachedShownName(word)
+    const masked = withoutOtherNames(text)
+    return text.replace(STORED_NAME, (word: string, at: number) => {
+      const name = masked[at] === ' ' ? word : this.cachedShownName(word)
       return name === word || SAFE_IN_COMMANDS.test(name) ? name : word
     })
   }
@@ -125,6 +130,11 @@ export class NameTranslator {
       if (each instanceof MqError) each.message = this.translateText(each.message)
     return error
   }
+}
+
+/** Replaces the names of queues, sessions, users and the like with spaces. Such a name can look like an alias. */
+export function withoutOtherNames(text: string): string {
+  return text.replace(OTHER_NAMES, (found) => ' '.repeat(found.length))
 }
 
 /** Returns the user-facing name for an alias, but only if typing that name would give the same alias again. */

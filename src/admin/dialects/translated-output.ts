@@ -3,7 +3,7 @@
 import type { NameKind } from '../../protocol/model/dialect.ts'
 import { withDisplay } from '../output/displayed.ts'
 import { JsonOnly, type Lines, type Output, type Row, type Value, type VerbContext } from '../verb.ts'
-import { type NameTranslator, STORED_NAME } from './name-translator.ts'
+import { type NameTranslator, STORED_NAME, withoutOtherNames } from './name-translator.ts'
 
 /** The cells that hold a topic or group name, or a list of such names. */
 const NAME_CELLS: ReadonlyMap<string, NameKind> = new Map([
@@ -94,6 +94,8 @@ function changedCells(names: Names, row: Row): Row | undefined {
 
 function cellOf(names: Names, row: Row, cell: string): Value {
   const value = row[cell]
+  // A row of a virtual host is about a queue or an exchange, whose name can have any form.
+  if (row.vhost && cell !== 'topic') return value
   // In rows of `diff` and `import`, the cell `what` says which kind of name the cell `name` holds.
   const kind = NAME_CELLS.get(cell === 'name' ? String(row.what) : cell)
   if (typeof value === 'string') {
@@ -113,7 +115,7 @@ function cellOf(names: Names, row: Row, cell: string): Value {
 }
 
 function textOf(names: Names, text: string): string {
-  for (const word of text.match(STORED_NAME) ?? [])
+  for (const word of withoutOtherNames(text).match(STORED_NAME) ?? [])
     if (names.shownName('topic', word) === word) names.shownName('group', word)
   return names.translateText(text)
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TestCli } from '../../harness/test-cli.ts'
 import { TestSystem } from '../../harness/test-system.ts'
+import { amqpSite } from '../amqp-site.ts'
 
 const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
 
@@ -21,6 +22,20 @@ async function setUp(t: TestContext) {
     )
   return { cli, listed }
 }
+
+describe('a queue whose name looks like an alias', () => {
+  it('keeps its name in problems and their commands', async (t) => {
+    const { channel: open, system } = await amqpSite(t, { kafkaListenPort: '0' })
+    const [channel, cli] = [await open(), new TestCli(system)]
+    await cli.json('topic', 'create', 'disk90.full')
+    await channel.assertQueue('disk90%full')
+    channel.sendToQueue('disk90%full', Buffer.from('x'))
+    await channel.waitForConfirms()
+    const { out } = await cli.run('cluster', 'problems')
+    assert.match(out, /Queue disk90%full/)
+    assert.doesNotMatch(out, /disk90\.full/)
+  })
+})
 
 describe('a name of Kafka and its alias in permissions', () => {
   it('are one resource for the acl verbs', async (t) => {
