@@ -1,12 +1,14 @@
 import { pushAll } from '../base/lists.ts'
 import { type ReceivedMessage, readMessages } from '../client/message/received-message.ts'
 import { parseTagExpression } from '../protocol/model/tag-expression.ts'
+import { storedTopicNameOf } from '../protocol/model/written-names.ts'
 import type { System } from '../server/system/system.ts'
 
 type Broker = NonNullable<System['broker']>
 
-/** Returns all stored messages of a topic, in the order in which they were stored. */
-export function storedMessages(broker: Broker, topic: string): ReceivedMessage[] {
+/** Returns all stored messages of a topic, in the order in which they were stored. @param written also a Kafka name */
+export function storedMessages(broker: Broker, written: string): ReceivedMessage[] {
+  const topic = storedTopicNameOf(written)
   const { store, topics, settings } = broker
   const config = topics.get(topic)?.config
   const queueCount = config ? Math.max(config.readQueueNums, config.writeQueueNums) : 0
@@ -14,7 +16,7 @@ export function storedMessages(broker: Broker, topic: string): ReceivedMessage[]
   for (let queueId = 0; queueId < queueCount; queueId++) {
     const queue = store.queues.existing(topic, queueId)
     if (!queue) continue
-    const messageQueue = { topic, brokerName: settings.brokerName, queueId }
+    const messageQueue = { topic: written, brokerName: settings.brokerName, queueId }
     for (let offset = broker.views.of(queue).start; offset < queue.maxOffset; offset++) {
       const record = queue.entrySync(offset) && store.recordOf(queue, offset)
       if (!record) continue

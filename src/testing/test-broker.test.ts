@@ -70,6 +70,18 @@ describe('a test broker', () => {
     await assert.rejects(broker.advance(1), /real clock/)
   })
 
+  it("takes a Kafka topic's own name, and its alias", async () => {
+    await using broker = await createTestBroker({ topics: ['shop.paid'] })
+    await (await broker.connect()).producer().send({ topic: 'shop%paid', body: 'x' })
+    for (const name of ['shop.paid', 'shop%paid']) {
+      assert.deepEqual(
+        (await broker.waitFor(name)).map(({ topic }) => topic),
+        [name],
+      )
+      assert.equal(broker.lag('a.group', name), 1)
+    }
+  })
+
   it('rejects an invalid duration', async () => {
     await using broker = await createTestBroker()
     for (const wrong of ['10', '1w', -1, 'm5'] as Duration[]) {

@@ -21,6 +21,7 @@ import type { ConnectOptions } from '../client/connect.ts'
 import { definedOptions } from '../client/defined-options.ts'
 import type { ReceivedMessage } from '../client/message/received-message.ts'
 import { topicConfig } from '../protocol/model/topic-config.ts'
+import { storedGroupNameOf, storedTopicNameOf } from '../protocol/model/written-names.ts'
 import { checkServerRuntime } from '../server/runtime.ts'
 import { loadConfig, System, TestEnvironment } from './broker-parts.ts'
 import { type Duration, durationMs } from './duration.ts'
@@ -132,7 +133,7 @@ const waitRules: RulesOf<MessageWait> = {
 export async function createTestBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   checkServerRuntime()
   checkOptions(options, optionRules)
-  for (const topic of options.topics ?? []) checkTopicName(topic, 'topics')
+  for (const topic of options.topics ?? []) checkTopicName(storedTopicNameOf(topic), 'topics')
   const broker = new TestBroker(options)
   try {
     await broker.start()
@@ -279,13 +280,15 @@ export class TestBroker {
    * @param queueCount queues of the topic. Default: 4.
    */
   async createTopic(topic: string, queueCount = TOPIC_QUEUES): Promise<void> {
-    checkTopicName(topic)
+    check('topic', topic, text)
+    const name = storedTopicNameOf(topic)
+    checkTopicName(name)
     check('queueCount', queueCount, finiteCount(1))
     const queueNums = { readQueueNums: queueCount, writeQueueNums: queueCount }
     await this.#group.untilLeader()
     // RocketMQ 5.x clients check the topic's message type, so the topic allows all types.
     const attributes = new Map(this.grpcEndpoints === '' ? [] : [['message.type', 'MIXED']])
-    this.#group.broker.topics.put(topicConfig(topic, { ...queueNums, attributes }))
+    this.#group.broker.topics.put(topicConfig(name, { ...queueNums, attributes }))
     await this.#environment.settled()
   }
 
@@ -325,7 +328,7 @@ export class TestBroker {
   lag(group: string, topic: string): number {
     check('group', group, text)
     check('topic', topic, text)
-    return lagOf(this.#group.broker, group, topic)
+    return lagOf(this.#group.broker, storedGroupNameOf(group), storedTopicNameOf(topic))
   }
 
   /**
