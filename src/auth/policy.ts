@@ -123,7 +123,11 @@ function firstMatchingEntry(
   sourceIp: string,
 ): PolicyEntry | undefined {
   for (const entry of entries)
-    if (matchesResource(entry.resource, resource) && entryApplies(entry, action, sourceIp)) return entry
+    if (
+      matchesResource(entry.resource, resource, entry.decision === 'Deny') &&
+      entryApplies(entry, action, sourceIp)
+    )
+      return entry
   return undefined
 }
 

@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import { storedGroupNameOf, storedTopicNameOf } from '../protocol/model/written-names.ts'
-import { checkRuleFilter, matchesFilter } from './mqtt-filter.ts'
+import { checkRuleFilter, matchesDenial, matchesFilter } from './mqtt-filter.ts'
 
 /** The types that only TernMQ has. `*` does not cover them, so that no policy for topics opens a virtual host. */
 const MESSAGING_TYPES = ['Queue', 'Exchange', 'Mqtt'] as const
@@ -109,11 +109,12 @@ export function resourcePatternText({ type, kind, name }: ResourcePattern): stri
   return `${type}:${name}${kind === 'literal' ? '' : '*'}`
 }
 
-export function matchesResource(pattern: ResourcePattern, resource: Resource): boolean {
+export function matchesResource(pattern: ResourcePattern, resource: Resource, isDeny = false): boolean {
   if (pattern.type === 'Any') return !isMessagingType(resource.type)
   if (pattern.type !== resource.type) return false
   const { alias, kind, name } = pattern
-  if (pattern.type === 'Mqtt') return kind === 'any' || matchesFilter(name, resource.name)
+  if (pattern.type === 'Mqtt')
+    return kind === 'any' || (isDeny ? matchesDenial : matchesFilter)(name, resource.name)
   if (kind === 'literal') return resource.name === name || (alias !== undefined && resource.name === alias)
   return resource.name.startsWith(name) || (alias !== undefined && resource.name.startsWith(alias))
 }

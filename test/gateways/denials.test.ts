@@ -189,6 +189,38 @@ describe('an explicit Deny follows the message', () => {
         )
       })
 
+  for (const denial of [
+    'acl grant User:ann Topic:shop.users Sub --decision Deny',
+    'acl grant User:ann Mqtt:shop.users/# Sub --decision Deny',
+    'acl grant User:ann Mqtt:shop%users/# Sub --decision Deny',
+    'device add-rule deny shop.users/# --username ann --enforce',
+    'device add-rule deny shop%users/# --username ann --enforce',
+  ])
+    it(`under both spellings of a topic, with "${denial}" [sweep]`, async (t) => {
+      const site = await Site.start(t)
+      await site.run('topic create shop.users --queues 1')
+      await site.run('acl grant User:ann Topic:* Sub')
+      const got = { ann: [] as string[], root: [] as string[] }
+      for (const [user, texts] of Object.entries(got)) {
+        const [client, channel] = [await site.mqtt(user), await site.amqp(user)]
+        client.on('message', (name) => texts.push(name))
+        await client.subscribeAsync(['shop.users/#', 'shop%users/#', 'news'], { qos: 1 })
+        const { queue } = await channel.assertQueue('')
+        for (const key of ['shop/users.#', 'shop%users.#', 'news'])
+          await channel.bindQueue(queue, 'amq.topic', key)
+        await channel.consume(queue, (message) => texts.push(String(message?.fields.routingKey)))
+      }
+      await site.run(denial)
+      const [mqtt, amqp] = [await WRITERS.mqtt?.(site), await WRITERS.amqp?.(site)]
+      await (await WRITERS.kafka?.(site))?.('shop.users', 'x')
+      for (const name of ['shop.users', 'shop%users']) await mqtt?.(name, 'x')
+      await amqp?.('shop/users', 'x')
+      await until(() => got.root.length === 16)
+      await amqp?.('news', 'last')
+      await until(() => got.ann.filter((name) => name === 'news').length === 2)
+      assert.deepEqual(got.ann, ['news', 'news'])
+    })
+
   it('and leaves it in the queue for other users, also as a dead letter', async (t) => {
     const site = await Site.start(t)
     await site.run('topic create payroll --queues 1')
@@ -368,5 +400,31 @@ describe('a missing grant', () => {
       await assert.rejects(async () => (await WRITERS[writer]?.(site, 'ann'))?.('payroll', 'x'))
     for (const reader of ['AMQP queue', 'MQTT filter'])
       await assert.rejects(async () => READERS[reader]?.(site, 'ann', false, assert.fail))
+  })
+})
+
+describe('a reply through the default exchange', () => {
+  it('needs the permissions for the response topic, and no others', async (t) => {
+    const site = await Site.start(t)
+    const device = await site.mqtt('root')
+    const got: string[] = []
+    await device.on('message', (_, body) => got.push(String(body))).subscribeAsync('door/#', { qos: 1 })
+    const reply = async (user: string): Promise<void> => {
+      const channel = await site.amqp(user)
+      channel.sendToQueue('amq.topic/door.answer', Buffer.from(user))
+      await channel.waitForConfirms()
+    }
+    for (const [user, resources] of [
+      ['queues', 'Queue:*,Exchange:amq.default'],
+      ['topics', 'Exchange:amq.topic'],
+    ]) {
+      await site.run(`acl create-user ${user} --password ${PASSWORD}`)
+      await site.run(`acl grant User:${user} ${resources} Pub`)
+    }
+    await site.run('acl grant User:ann Mqtt:door/# Pub --decision Deny')
+    for (const user of ['queues', 'ann']) await assert.rejects(reply(user), /channel closed/)
+    await reply('topics')
+    await until(() => got.length > 0)
+    assert.deepEqual(got, ['topics'])
   })
 })

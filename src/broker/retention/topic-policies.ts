@@ -156,6 +156,8 @@ export class TopicPolicies {
 
   /** Called when a client has given settings to a topic. */
   onSet: () => void = () => undefined
+  /** Called after `set` with the topic's name. */
+  onChanged: (topic: string) => void = () => undefined
   /** Called for each setting whose value has changed. */
   onValue: (topic: string, name: string, value: string) => void = () => undefined
   /** Called before a topic's timestamp type changes. @returns the topic's switch offsets, including the new ones */
@@ -239,6 +241,7 @@ export class TopicPolicies {
       if (value !== before.configs.get(name)) this.onValue(topic, name, value)
     for (const name of given) this.onRetentionSet(topic, name)
     if (configs.size > 0) this.onSet()
+    this.onChanged(topic)
   }
 
   delete(topic: string): void {

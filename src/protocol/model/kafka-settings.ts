@@ -8,6 +8,12 @@ import { BY_RECORD_TIME } from './reserve-time.ts'
 /** Whether MQTT, AMQP and JMS clients need the topic's permission to use its name at all. */
 export const PROTECTED_NAME = 'ternmq.protected.name'
 
+/** What names a producer's record for MQTT subscribers and bindings: its `tag`, or its `key`. */
+export const MQTT_NAME = 'ternmq.mqtt.name'
+
+/** Which records become retained MQTT messages: `none`, those with a `header`, or `all`. */
+export const MQTT_RETAIN = 'ternmq.mqtt.retain'
+
 /** Kafka's numbers for the types of values. */
 export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
 
@@ -109,8 +115,10 @@ const RULES = {
   'segment.index.bytes': int('10485760', 4),
   'segment.jitter.ms': long('0'),
   'segment.ms': long('604800000', 1),
-  // The next four settings are TernMQ's own.
+  // The next six settings are TernMQ's own.
   'ternmq.key.index': flag('true', 'false'),
+  [MQTT_NAME]: enumRule('tag', 'key'),
+  [MQTT_RETAIN]: enumRule('none', 'header', 'all'),
   [PROTECTED_NAME]: flag('false', 'true'),
   [BY_RECORD_TIME]: flag('false', 'true'),
   'ternmq.whole.batches': flag('false', 'true'),

@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { type ConfirmChannel, connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { eventually, until } from '../../harness/eventually.ts'
 import { JoinedCluster } from '../../harness/joined-cluster.ts'
 import { ROOT } from '../guarded.ts'
@@ -58,6 +59,39 @@ describe('bindings and filters in a catalogue', () => {
     assert.deepEqual(
       [queued, packets].map((got) => got.filter((body) => body !== 'old')),
       [all, all],
+    )
+  })
+
+  it('serve both spellings, keys and retained records of a topic of another group [sweep]', async (t) => {
+    const cluster = await JoinedCluster.start(
+      t,
+      { home: 1, far: 1 },
+      { mqttListenPort: '0', kafkaListenPort: '0' },
+    )
+    const create =
+      'topic create shop.orders --broker far --queues 1 --config ternmq.mqtt.name=key --config ternmq.mqtt.retain=all'
+    await cluster.cli.json(...create.split(' '))
+    const producer = (await cluster.client()).producer()
+    await eventually(async () => {
+      await producer.send({ topic: 'shop%orders', keys: ['shop.orders/d.1'], body: 'kept' })
+      return cluster.broker('home').feature(mqttModel).sessions.counts.retained === 1
+    })
+    const address = cluster.leader('home').system?.listeners?.port('mqtt').address
+    const device = await connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 })
+    const got: string[] = []
+    try {
+      await device
+        .on('message', (name, body) => got.push(`${name} ${body}`))
+        .subscribeAsync(['shop.orders/#', 'shop%orders/a'])
+      await device.publishAsync('shop.orders/a', 'own', { qos: 1 })
+      await until(() => got.includes('shop%orders/a own'))
+    } finally {
+      await device.endAsync(true)
+    }
+    assert.ok(got.includes('shop.orders/d.1 kept'))
+    assert.deepEqual(
+      got.filter((each) => each.endsWith('own')),
+      ['shop.orders/a own', 'shop%orders/a own'],
     )
   })
 

@@ -98,6 +98,6 @@ describe('MQTT clients', () => {
       ackmode: 'ack_requeue_true',
       encoding: 'auto',
     })
-    assert.match(JSON.stringify(shown), /"reply_to":"replies.7"/)
+    assert.match(JSON.stringify(shown), /"reply_to":"amq.topic\/replies.7"/)
   })
 })

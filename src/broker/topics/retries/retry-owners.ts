@@ -5,6 +5,7 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { PUBLIC_STREAM_PREFIX, popRetryTopicOf, popRetryTopicV2Of } from '../../../protocol/model/names.ts'
 import { ownerIn, possibleOwnersOf, type RetryOwner } from '../../../protocol/model/retry-owner.ts'
+import { topicOfKey } from '../../../protocol/model/topic-spellings.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import { DeletionMarks } from '../../tables/metadata/deletion-marks.ts'
 import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-group-table.ts'
@@ -49,8 +50,7 @@ export class RetryOwners {
 
   /** Returns the topic that the routing key of a stream's record names, if there is one. The key is its tag. */
   topicInKeyOf(record: RecordScan): string | undefined {
-    const [name = ''] = propertyOf(record, PropertyName.TAGS)?.split('.', 1) ?? []
-    return this.#parts.topics.get(name)?.name
+    return this.#parts.topics.get(topicOfKey(propertyOf(record, PropertyName.TAGS) ?? ''))?.name
   }
 
   /** Returns a retry topic's users: the group with the whole name, and each group-topic pair that has offsets. */

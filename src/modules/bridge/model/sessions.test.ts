@@ -13,7 +13,7 @@ import { SESSION_FORMAT } from '../../mqtt/model/types/names.ts'
 import { type Qos, qosOf } from '../../mqtt/model/types/options.ts'
 import { PERMIT_ALL, type SessionPermit } from '../../mqtt/model/types/permit.ts'
 import { readMappings } from '../../mqtt/model/types/topic-mappings.ts'
-import { TestBridge } from '../test-kit/test-bridge.ts'
+import { STRANGER, TestBridge } from '../test-kit/test-bridge.ts'
 import { bridgeModel } from './topic-bridge.ts'
 
 const OPTIONS = { qos: 2, isNoLocal: false, keepsRetain: false, retainHandling: 0, identifier: 0 } as const
@@ -36,6 +36,8 @@ const FORMAT: MessageFormat = {
 }
 
 const never = (): boolean => false
+
+const sessionsOf = (test: TestBridge) => test.broker.feature(mqttModel).sessions
 
 function withOrders(t: TestContext): TestBridge {
   const test = new TestBridge(t)
@@ -184,10 +186,13 @@ describe('from topics and the exchange to sessions', () => {
     const test = withOrders(t)
     await test.fixture.send({ topic: 'orders', body: 'old' })
     const devices = ['orders/#', '$share/g/orders/#', '#', '+/a/#'].map((filter) => device(test, filter))
-    for (const TAGS of ['', 'a.b/c', 'c+#\n'])
+    for (const TAGS of ['', 'a.b/c', 'c+#', 'c%2B', 'c\n', 'x'.repeat(300)])
       test.fixture.put({ topic: 'orders', body: 'x', properties: { TAGS } })
-    const all = ['orders 1 x', 'orders/a/b/c 1 x', 'orders/c%2B%23%0A 1 x']
+    const all = ['', '/a/b.c', '/c%2B%23', '/c%252B', `/${'x'.repeat(300)}`].map(
+      (rest) => `orders${rest} 1 x`,
+    )
     for (const [index, { got }] of devices.entries()) assert.deepEqual(await got(), index < 2 ? all : [])
+    assert.equal(sessionsOf(test).totals.unmappedNames, 1)
   })
 
   it('keeps the feed while a binding or a filter wants it', async (t) => {
@@ -236,6 +241,117 @@ describe('from topics and the exchange to sessions', () => {
     const test = withOrders(t)
     device(test, '$SYS/#')
     assert.equal(test.publish('amq.topic', '$SYS.broker.version'), 0)
+  })
+})
+
+describe('a topic with dots in its Kafka name', () => {
+  it('gives each message once to the subscribers of either spelling', async (t) => {
+    const test = new TestBridge(t)
+    test.fixture.topic('shop%orders', 1)
+    await test.fixture.send({ topic: 'shop%orders', body: 'old' })
+    const devices = ['shop.orders', 'shop%orders'].map((level) => ({ level, ...device(test, `${level}/#`) }))
+    const words = ['shop/orders', 'shop%orders']
+    for (const word of [...words, 'shop.orders']) test.subscribe(word, `${word}.#`)
+    for (const { level, publish } of devices) publish(`${level}/v1.2`, level)
+    for (const word of words) test.send('amq.topic', `${word}.v1/2`, `key ${word}`)
+    test.fixture.put({ topic: 'shop%orders', body: 'record', properties: { TAGS: 'v1/2' } })
+    const bodies = ['key shop%orders', 'key shop/orders', 'record', 'shop%orders', 'shop.orders']
+    for (const { got, level } of devices)
+      assert.deepEqual(
+        (await got()).toSorted(),
+        bodies.map((body) => `${level}/v1.2 1 ${body}`),
+      )
+    for (const word of words)
+      assert.deepEqual(
+        (await test.messages(word)).map((each) => `${each.key} ${textOf(each)}`).sort(),
+        bodies.map((body) => `${word}.v1/2 ${body}`),
+      )
+    assert.deepEqual(await test.bodies('shop.orders'), [])
+    const tags = (await test.fixture.messages('shop%orders')).map(({ properties }) => properties.get('TAGS'))
+    assert.deepEqual(tags.slice(1), Array(5).fill('v1/2'))
+  })
+
+  it('needs the permission for the topic under either spelling', async (t) => {
+    const test = new TestBridge(t)
+    const { got } = device(test, 'shop.orders/#', { mayUseTopic: (topic) => topic !== 'shop%orders' })
+    test.subscribe('q', 'shop/orders.#', STRANGER)
+    test.fixture.topic('shop%orders', 1)
+    device(test).publish('shop%orders/a', 'x')
+    test.fixture.put({ topic: 'shop%orders', body: 'x' })
+    assert.deepEqual([await got(), await test.bodies('q')], [[], []])
+  })
+
+  it('gives no old records to a subscription that an older release has stored', async (t) => {
+    const test = new TestBridge(t)
+    test.fixture.topic('shop%orders', 1)
+    const sessions = sessionsOf(test)
+    // without the bridge, the filter starts no feed, as in 0.12.0
+    sessions.bridge = undefined
+    device(test, 'shop.orders').client.end('normal')
+    await test.fixture.send({ topic: 'shop%orders', body: 'old' })
+    await test.pass(100)
+    await test.crash()
+    const { got } = device(test, 'shop.orders')
+    await test.fixture.send({ topic: 'shop%orders', body: 'new' })
+    assert.deepEqual(await got(), ['shop.orders 1 new'])
+  })
+})
+
+describe('the MQTT settings of a topic', () => {
+  const put = (test: TestBridge, body: string, properties: Record<string, string>) =>
+    test.fixture.put({ topic: 'orders', body, properties })
+  const set = (test: TestBridge, name: string, value: string) =>
+    test.broker.policies.set('orders', new Map([[`ternmq.mqtt.${name}`, value]]))
+
+  it('let a key name a device, but nothing outside the topic', async (t) => {
+    const test = withOrders(t)
+    const [own, other] = [device(test, 'orders/#'), device(test, 'other/#')]
+    for (const key of ['orders', 'orders.#']) test.subscribe(key, key)
+    put(test, 'off', { KEYS: 'orders/d1' })
+    await test.pass(100)
+    set(test, 'name', 'key')
+    put(test, 'key', { KEYS: 'orders/d.1', TAGS: 'a' })
+    put(test, 'tag', { KEYS: 'other/d1', TAGS: 'a' })
+    for (const KEYS of ['other/d1', 'orders/+']) put(test, 'none', { KEYS })
+    assert.deepEqual(await own.got(), ['orders 1 off', 'orders/d.1 1 key', 'orders/a 1 tag'])
+    assert.deepEqual([await other.got(), await test.bodies('orders')], [[], ['off']])
+    assert.deepEqual(
+      (await test.messages('orders.#')).map(({ key }) => key),
+      ['orders', 'orders.d/1', 'orders.a', 'orders', 'orders'],
+    )
+    assert.equal(sessionsOf(test).totals.unmappedNames, 4)
+  })
+
+  it('retain new records without a subscriber, across a crash, and for readers of the topic only', async (t) => {
+    const test = withOrders(t)
+    test.hosts.formats.add(FORMAT)
+    put(test, 'old', { TAGS: 'old', 'x-retain': 'true' })
+    await test.pass(100)
+    set(test, 'retain', 'header')
+    for (const [TAGS, body] of [
+      ['a', '1'],
+      ['a', '2'],
+    ] as const)
+      put(test, body, { TAGS, 'x-retain': 'true' })
+    put(test, 'passing', { TAGS: 'c' })
+    await test.pass(100)
+    await test.crash()
+    assert.deepEqual(await device(test, 'orders/#').got(), ['orders/a 1 2'])
+    assert.deepEqual(await device(test, '#', { mayUseTopic: never }).got(), [])
+  })
+
+  it('retain nothing beyond the limit, or while only MQTT is protected', async (t) => {
+    const test = withOrders(t)
+    const [{ got }, sessions] = [device(test, 'orders/#'), sessionsOf(test)]
+    sessions.limits = { ...sessions.limits, retainedMax: 1 }
+    set(test, 'retain', 'all')
+    for (const TAGS of ['a', 'b']) put(test, 'x', { TAGS })
+    await test.pass(100)
+    test.broker.feature(bridgeModel).sessions.isGuarded = () => true
+    put(test, 'forged', { TAGS: 'a' })
+    assert.equal((await got()).length, 3)
+    assert.deepEqual(await device(test, 'orders/a').got(), ['orders/a 1 x'])
+    assert.deepEqual([sessions.counts.retained, sessions.totals.refused.overLimit], [1, 1])
   })
 })
 

@@ -65,6 +65,8 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, SettingEffect> = new Map(
     'segment.jitter.ms': NO_EFFECT_SHARED_LOG,
     'segment.ms': ENFORCED,
     'ternmq.key.index': ENFORCED,
+    'ternmq.mqtt.name': ENFORCED,
+    'ternmq.mqtt.retain': ENFORCED,
     'ternmq.protected.name': ENFORCED,
     'ternmq.retention.by.record.time': ENFORCED,
     'ternmq.whole.batches': ENFORCED,

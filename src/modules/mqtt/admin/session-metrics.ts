@@ -47,6 +47,12 @@ export const sessionMetrics: readonly Metric<Source>[] = [
   totalCounter('received_bytes', 'Bytes of the bodies from MQTT clients', 'receivedBytes'),
   totalCounter('sent', 'Messages to MQTT clients', 'sent'),
   totalCounter('sent_bytes', 'Bytes of the bodies to MQTT clients', 'sentBytes'),
+  counter(
+    'ternmq_bridge_unmapped_names_total',
+    'Names and reply addresses of messages that had no exact form in another protocol',
+    [],
+    ({ broker }) => singleSample(broker.feature(mqttModel).sessions.totals.unmappedNames),
+  ),
   counterByKind('dropped', 'Messages that an MQTT subscriber did not get'),
   counterByKind('refused', 'Publishes and wills of MQTT clients that were refused'),
 ]

@@ -6,6 +6,7 @@ import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../../
 import type { GatewayFactory } from '../../contract/gateway.ts'
 import { ProbeDetectingConnection, ProbeMarks } from '../../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
+import { DeviceAccounts } from '../model/devices/device-accounts.ts'
 import { DeviceFiles } from '../model/devices/device-files.ts'
 import { mqttModel } from '../model/mqtt-model.ts'
 import { readMappings } from '../model/types/topic-mappings.ts'
@@ -54,9 +55,13 @@ export class MqttService implements Service {
 
   opened(broker: Broker, { clearance }: Cluster): void {
     const { sessions } = broker.feature(mqttModel)
-    sessions.limits = sessionLimitsOf(this.#context.settings)
-    if (sessions.bridge)
-      sessions.bridge.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
+    const { management, settings } = this.#context
+    sessions.limits = sessionLimitsOf(settings)
+    if (sessions.bridge) {
+      const accounts = new DeviceAccounts({ accounts: management.hostAccounts, broker, settings })
+      sessions.bridge.mappings = readMappings(settings.mqttTopicMappings) ?? []
+      sessions.bridge.isGuarded = () => accounts.isGuarded
+    }
     // Start the gateway even without an MQTT port, because it provides the permissions of offline sessions and wills.
     const serving = (): void => {
       if (broker.catalogue.isJoined && sessions.isUsed) void this.#context.port.ensureGateway(true)

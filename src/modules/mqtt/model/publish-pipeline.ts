@@ -10,10 +10,13 @@ import type { PublishResult } from './types/client.ts'
 import { PUBLISH_LIMITS } from './types/limits.ts'
 import { hasMoreLevels, isValidName, matches } from './types/names.ts'
 import { hasRetain, packDeliveryFlags, type Qos, qosOf } from './types/options.ts'
+import type { ClientIdentity } from './types/permit.ts'
 import type { Sender } from './types/protocol-bridge.ts'
 
 /** After this many message copies in one turn, publishers wait for the next turn. */
 const COPIES_PER_TURN = 32_768
+
+const NO_CLIENT: ClientIdentity = { clientId: '', user: '', address: '' }
 
 type Refusal = Exclude<PublishResult, 'accepted' | 'noSubscribers'>
 
@@ -68,7 +71,7 @@ export class PublishPipeline {
 
   /** Publishes a message from a client or a tool, or a will. Throws like `SessionClient.publish`. */
   publish(message: QueueMessage, note: number, sender: Sender): PublishResult {
-    const { retained, subscriptions, totals } = this.#parts
+    const { subscriptions, totals } = this.#parts
     const { bodyBytes, key } = message
     const isKept = hasRetain(note) && bodyBytes > 0
     const refusal = this.refusal(key, sender) ?? (isKept ? this.#retainedRefusal(key, sender) : undefined)
@@ -76,15 +79,7 @@ export class PublishPipeline {
     subscriptions.beforeMessage(key)
     const crossed = this.#passToBridge(message, qosOf(note), sender)
     if (crossed === 'denied') return this.refuse(crossed, sender)
-    const shelf = isKept ? retained.retainedQueue : undefined
-    const isRouted = this.#route(message, note, {
-      from: sender.clientId,
-      shelf,
-      isLiteral: false,
-      isChecked: crossed,
-    })
-    if (isKept) retained.put(message, qosOf(note))
-    else if (hasRetain(note)) retained.delete(key)
+    const isRouted = this.#routeAndRetain(message, note, sender.clientId, crossed)
     totals.received++
     totals.receivedBytes += bodyBytes
     return isRouted || crossed ? 'accepted' : 'noSubscribers'
@@ -96,6 +91,18 @@ export class PublishPipeline {
     return this.#route(message, qos, { from: undefined, shelf: undefined, isLiteral, isChecked: true })
   }
 
+  /** For `Sessions.deliverRetained`. At a limit, the subscribers still get the message. */
+  deliverRetained(message: QueueMessage, qos: Qos): void {
+    const { setup, subscriptions } = this.#parts
+    const { bodyBytes, key } = message
+    const isOverLimit =
+      hasMoreLevels(key, setup.limits.levelsMax) ||
+      (bodyBytes > 0 && this.#retainedRefusal(key, NO_CLIENT) !== undefined)
+    if (isOverLimit) this.refuse('overLimit', NO_CLIENT)
+    subscriptions.beforeMessage(key)
+    this.#routeAndRetain(message, packDeliveryFlags(qos, !isOverLimit, 0), undefined, true)
+  }
+
   /** Publishes and retains one of the broker's own values, for `Sessions.announce`. */
   announce(message: QueueMessage): void {
     this.#parts.retained.announce(message)
@@ -105,6 +112,21 @@ export class PublishPipeline {
       isLiteral: true,
       isChecked: false,
     })
+  }
+
+  /** @param from the publisher's client id; undefined for the record of a log topic */
+  #routeAndRetain(
+    message: QueueMessage,
+    note: number,
+    from: string | undefined,
+    isChecked: boolean,
+  ): boolean {
+    const { retained } = this.#parts
+    const shelf = hasRetain(note) && message.bodyBytes > 0 ? retained.retainedQueue : undefined
+    const isRouted = this.#route(message, note, { from, shelf, isLiteral: from === undefined, isChecked })
+    if (shelf) retained.put(message, qosOf(note))
+    else if (hasRetain(note)) retained.delete(message.key)
+    return isRouted
   }
 
   #route(message: QueueMessage, note: number, routing: Routing): boolean {
@@ -126,7 +148,7 @@ export class PublishPipeline {
     }
   }
 
-  #retainedRefusal(name: string, { user }: Sender): Refusal | undefined {
+  #retainedRefusal(name: string, { user }: ClientIdentity): Refusal | undefined {
     const { hasMemory, retained, setup } = this.#parts
     if (retained.tree.get(name)) return undefined
     const hasRoom =
@@ -136,7 +158,7 @@ export class PublishPipeline {
   }
 
   /** Counts a refused publish, and logs it if a limit is the cause. */
-  refuse(refusal: Refusal, { clientId }: Sender): Refusal {
+  refuse(refusal: Refusal, { clientId }: ClientIdentity): Refusal {
     const { clock, log, totals } = this.#parts
     totals.refused[refusal]++
     if (refusal !== 'overLimit') return refusal

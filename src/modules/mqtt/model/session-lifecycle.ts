@@ -6,7 +6,7 @@ import { QUEUE_NAMESPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
 import { SESSION_BYTES } from './state/session-table.ts'
 import { type ConnectRequest, type EndCause, NO_EXPIRY_SECONDS, type SessionLink } from './types/client.ts'
-import { firstLevelOf, withoutSharePrefix } from './types/names.ts'
+import { topicOfName, withoutSharePrefix } from './types/names.ts'
 import type { Wills } from './wills.ts'
 
 /** A resumed session's will may exceed the memory limit by this factor, so its client can still drain its backlog. */
@@ -74,10 +74,10 @@ export class SessionLifecycle {
   }
 
   /** Disconnects, in steps, the clients that subscribe to a filter whose first topic level is in `firstLevels`. */
-  *disconnecting(firstLevels: ReadonlySet<string>): Steps {
+  *disconnecting(topics: ReadonlySet<string>): Steps {
     for (const client of [...this.clients.values()]) {
       yield* forEachInSteps(client.session.subscriptions(), ({ name }) => {
-        const isAffected = firstLevels.has(firstLevelOf(withoutSharePrefix(name)))
+        const isAffected = topics.has(topicOfName(withoutSharePrefix(name)))
         if (isAffected && this.clients.get(client.clientId) === client) client.close('partlyRead')
       })
       yield

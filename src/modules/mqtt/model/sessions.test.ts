@@ -166,6 +166,7 @@ describe('Sessions', () => {
     const levels: string[] = []
     test.sessions.bridge = {
       mappings: [],
+      isGuarded: () => false,
       bypasses: () => false,
       countMissed: () => undefined,
       isTopicDenied: () => false,

@@ -161,6 +161,12 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return this.#pipeline.deliver(message, qos, isLiteral)
   }
 
+  /** Like `deliver` with `isLiteral`, and also retains the message. One without a body deletes the retained message. */
+  deliverRetained(message: QueueMessage, qos: Qos): void {
+    this.#parts.engine.checkServing()
+    this.#pipeline.deliverRetained(message, qos)
+  }
+
   /** Publishes one of the broker's `$SYS` values with QoS 0, and retains it in memory. Does nothing at a replica. */
   announce(message: QueueMessage): void {
     if (this.#parts.engine.isServing) this.#pipeline.announce(message)
@@ -206,9 +212,9 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return client !== undefined
   }
 
-  /** Disconnects, in time slices, the clients with a filter whose first topic level is in `firstLevels`. */
-  disconnectSubscribers(firstLevels: ReadonlySet<string>): void {
-    void this.#parts.engine.runInSlices(this.#lifecycle.disconnecting(firstLevels))
+  /** Disconnects, in time slices, the clients with a filter whose first level names one of these log topics. */
+  disconnectSubscribers(topics: ReadonlySet<string>): void {
+    void this.#parts.engine.runInSlices(this.#lifecycle.disconnecting(topics))
   }
 
   /** Disconnects a client, and deletes its session. @returns whether there was a session */

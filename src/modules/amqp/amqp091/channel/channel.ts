@@ -4,6 +4,7 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { SyncNeed } from '../../../../broker/queues/model/sync-need.ts'
 import { CLIENT_QUOTA_ONLY } from '../../../contract/send-window.ts'
 import { VhostDeclarations } from '../../model/access/vhost-declarations.ts'
+import { resolveReplyAddress } from '../../model/jms-message/reply-address.ts'
 import type { ChannelFacts } from '../../model/types/clients.ts'
 import { ROUTED } from '../../model/types/outcome.ts'
 import { HostError, invalidRequest } from '../../model/types/vhost-error.ts'
@@ -58,19 +59,23 @@ export class Channel extends ChannelOutput {
   /** Publishes a message. After an error, the message is unchanged and can be published again. */
   publish(publication: Publication): void {
     const { message } = publication
-    const { head, headAt, headEnd } = message
+    const { exchange, head, headAt, headEnd, key } = message
     const { session, transaction } = this
     const { caller } = session.permit.login
     const isLimited = caller.hasQuota('send')
     if (isLimited) this.requireQuota('send')
     this.hasPublished = true
     try {
+      resolveReplyAddress(message)
       this.#checkPublish(message)
       if (transaction)
         transaction.add(session.host.publisher.route(message.copy(), session), publication.isMandatory)
       else this.afterPublish(publication, session.host.publisher.publish(message, session))
     } finally {
+      // A publish that has to wait is repeated with the same message.
       message.setHead(head, headAt, headEnd)
+      message.exchange = exchange
+      message.key = key
     }
     if (isLimited) caller.chargeSend(CLIENT_QUOTA_ONLY[0], 1, message.bodyBytes)
   }

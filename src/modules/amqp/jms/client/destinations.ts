@@ -1,5 +1,6 @@
 import { forEachInSteps } from '../../../../base/steps.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
+import { topicOfKey } from '../../../../protocol/model/topic-spellings.ts'
 import { subjectOf, VhostDenial } from '../../model/access/vhost-permit.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import {
@@ -67,7 +68,7 @@ export class Destinations {
    */
   admitTopicOf({ exchange, key }: ExchangeAndKey, action: 'Pub' | 'Sub', isApart: boolean): void {
     const { host, parts, permit } = this.#session
-    const [topic = ''] = key.split('.')
+    const topic = topicOfKey(key)
     const { extension } = parts.amqp.vhosts
     if (exchange !== 'amq.topic' || host.name !== '/' || !extension?.hasTopic(topic)) return
     if (!isApart || !extension.bypassesTopic(permit.login, topic, action)) permit.checkTopic(topic, action)

@@ -2,6 +2,7 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { amqpModel } from '../amqp-model.ts'
+import { resolveReplyAddress } from '../jms-message/reply-address.ts'
 import { checkName } from '../rules/value-checks.ts'
 import type { Actor } from '../types/clients.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../types/message-format.ts'
@@ -28,7 +29,8 @@ export function publishOne(
   message.setBody(body)
   checkBodySize(sender.broker, message)
   sender.broker.feature(amqpModel).vhosts.formats.of(DEFAULT_FORMAT).setProperties(message, properties)
-  for (const each of [key, ...message.moreKeys]) permit.checkPublish(exchange, each)
+  resolveReplyAddress(message)
+  for (const each of [message.key, ...message.moreKeys]) permit.checkPublish(message.exchange, each)
   if (properties.userId !== undefined) permit.checkUserId(properties.userId)
   permit.login.caller.admitSend({}, 1, message.bodyBytes)
   return permit.host.publisher.publish(message, sender)

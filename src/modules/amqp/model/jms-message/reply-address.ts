@@ -1,5 +1,9 @@
 // Converts a JMS reply destination to and from AMQP 0-9-1 `reply-to`: a queue name, or Spring AMQP's `EXCHANGE/KEY`.
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { TOPIC_EXCHANGE } from '../types/definitions.ts'
 import { type Destination, destinationAt, exchangeOf, keyOf } from './destination.ts'
+
+const TOPIC_PREFIX = `${TOPIC_EXCHANGE}/`
 
 export function replyAddressOf(destination: Destination): string {
   const { kind, name } = destination
@@ -11,4 +15,21 @@ export function replyAddressOf(destination: Destination): string {
 export function replyDestinationOf(address: string): Destination {
   const [, exchange = '', key = address] = /^(amq\.[a-z]+)\/(.*)$/s.exec(address) ?? []
   return destinationAt({ exchange, key })
+}
+
+/** Returns the routing key in a topic's reply address. Undefined for any other text. */
+export function topicKeyIn(address: string): string | undefined {
+  return address.startsWith(TOPIC_PREFIX) ? address.slice(TOPIC_PREFIX.length) : undefined
+}
+
+/**
+ * Turns a publish whose routing key is a topic's reply address into a publish to that topic. No queue can have such a
+ * name. Call it before the permissions are checked, so that those for `amq.topic` and the real key apply.
+ */
+export function resolveReplyAddress(message: QueueMessage): void {
+  const key =
+    message.exchange === '' || message.exchange === TOPIC_EXCHANGE ? topicKeyIn(message.key) : undefined
+  if (key === undefined) return
+  message.exchange = TOPIC_EXCHANGE
+  message.key = key
 }

@@ -20,6 +20,7 @@ interface Feed {
   readonly publish: Publish
   /** The reader of each queue of the topic, by queue id. */
   readonly tails: TopicTail[]
+  startsAtEnd: boolean
 }
 
 /**
@@ -53,9 +54,13 @@ export class Feeds {
     }
   }
 
-  /** Starts reading a topic. Call it again when the topic has got more queues. */
-  open(topic: Topic, publish: Publish): void {
-    const feed = this.#feedsByTopic.get(topic.name) ?? { topic, publish, tails: [] }
+  /**
+   * Starts reading a topic. Call it again when the topic has got more queues.
+   * @param startsAtEnd whether to skip the existing records if the feed has never run
+   */
+  open(topic: Topic, publish: Publish, startsAtEnd = false): void {
+    const feed = this.#feedsByTopic.get(topic.name) ?? { topic, publish, tails: [], startsAtEnd }
+    feed.startsAtEnd = startsAtEnd
     this.#feedsByTopic.set(topic.name, feed)
     this.#tailNewQueues(feed)
   }
@@ -99,6 +104,11 @@ export class Feeds {
     const { publish, tails, topic } = feed
     if (this.#feedsByTopic.get(topic.name) !== feed) return
     try {
+      if (feed.startsAtEnd && !this.#positions.all.has(keyOf(topic, 0))) {
+        if (tails.length === 0) this.skipAll(topic)
+        // Also store a position of 0, which shows after a restart that the feed has run.
+        this.#positions.set(keyOf(topic, 0), this.positionOf(topic, 0))
+      }
       for (let queueId = tails.length; queueId < queueCountOf(topic); queueId++) {
         const key = keyOf(topic, queueId)
         const moved = (next: number): void => this.#positions.set(key, next)

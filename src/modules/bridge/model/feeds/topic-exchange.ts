@@ -1,7 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
 import { JournaledMap } from '../../../../broker/queues/journaled-map.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { firstWordOf, topicOfKey, wordOfLevel } from '../../../../protocol/model/topic-spellings.ts'
 import { isShort } from '../../../amqp/model/formats/head-limits.ts'
+import { topicKeyIn } from '../../../amqp/model/jms-message/reply-address.ts'
 import type { BindingFilter } from '../../../amqp/model/route-finder.ts'
 import type { Actor, TopicRight } from '../../../amqp/model/types/clients.ts'
 import { type Binding, DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
@@ -9,20 +10,24 @@ import { REFUSED } from '../../../amqp/model/types/outcome.ts'
 import { textOf } from '../../../amqp/model/types/table.ts'
 import { HostError, invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
 import { type Route, recordBytesMax } from '../../../amqp/model/types/vhost-extension.ts'
-import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import { toExchangeMessage } from '../records/conversions.ts'
 import type { BridgeRights } from '../rights/bridge-rights.ts'
-import { firstWordOf, type TopicAccess } from '../topics/topic-access.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
 import { DefinitionKind } from '../types/bridge-parts.ts'
 import type { Destination } from '../types/other-groups.ts'
-import type { FeedConsumer, TopicFeeds } from './topic-feeds.ts'
+import type { FedMessage, FeedConsumer, TopicFeeds } from './topic-feeds.ts'
 
 /** A login takes memory that no budget counts. */
 const BARRED_LOGINS_MAX = 1000
 
 export function isTopicExchange(host: string, exchange: string): boolean {
   return exchange === TOPIC_EXCHANGE && host === DEFAULT_VHOST
+}
+
+/** Whether a client can get a key, and publish under it. One in the form of a reply address would lead elsewhere. */
+export function isRoutingKey(key: string | undefined): key is string {
+  return isShort(key) && topicKeyIn(key) === undefined
 }
 
 /** Connects the default virtual host's `amq.topic` to topics. A routing key's first word names the topic. */
@@ -82,7 +87,9 @@ export class TopicExchange implements FeedConsumer {
   /** Stores the message in its topic, if any. @returns the bit for the topic's durability requirement, or 0 */
   store(route: Route): number {
     const topic = this.topicFor(route)
-    return topic ? this.#access.writer.writeByKey(topic, route.plain, route.isAtomic, this.#access.mark) : 0
+    if (!topic) return 0
+    const mark = this.#feeds.markFor(topic.name, route.message.key)
+    return this.#access.writer.writeByKey(topic, route.plain, route.isAtomic, mark)
   }
 
   get hasBindings(): boolean {
@@ -94,29 +101,34 @@ export class TopicExchange implements FeedConsumer {
     return this.#bindingCounts.has(word) || this.#bindingCounts.has('#') || this.#bindingCounts.has('*')
   }
 
-  subscribesTo(topic: string): boolean {
-    return this.#bindingCounts.has(topic)
+  subscribesTo(level: string): boolean {
+    return this.#bindingCounts.has(wordOfLevel(level))
   }
 
-  onTopicMessage(given: QueueMessage, topic: string): void {
+  onTopicMessage({ key, level, message: given }: FedMessage): void {
     const { vhosts, log } = this.#access.parts
-    const isOfSession = given.format === SESSION_FORMAT
-    const message = isOfSession
-      ? toExchangeMessage(vhosts.formats, given, routingKeyOfName(given.key), 1)
-      : given
-    if (isOfSession && !isShort(message.key)) return
-    const outcome =
-      vhosts.find(DEFAULT_VHOST)?.publisher.forward(TOPIC_EXCHANGE, message, this.bindingFilterFor(topic)) ??
-      0
-    if (outcome & REFUSED) log.warn({ topic }, 'a full queue has refused a message of a topic')
+    if (!this.subscribesTo(level)) return
+    const word = wordOfLevel(level)
+    const isExact = isRoutingKey(key)
+    if (!isExact)
+      this.#access.reportUnmapped(key ?? word, 'only bindings for its whole topic get the message')
+    const message = given.format === SESSION_FORMAT ? toExchangeMessage(this.#access, given, word, 1) : given
+    message.key = isExact ? key : word
+    const accepts = this.bindingFilterFor(word, isExact)
+    const outcome = vhosts.find(DEFAULT_VHOST)?.publisher.forward(TOPIC_EXCHANGE, message, accepts) ?? 0
+    if (outcome & REFUSED) log.warn({ topic: level }, 'a full queue has refused a message of a topic')
   }
 
-  bindingFilterFor(topic: string): BindingFilter {
+  /**
+   * Accepts the bindings that subscribe to a topic under this first word.
+   * @param isExact false for a message that has the topic as its key only because its own name is no routing key
+   */
+  bindingFilterFor(word: string, isExact = true): BindingFilter {
     return (binding) => {
-      if (firstWordOf(binding.key) !== topic) return false
+      if (isExact ? firstWordOf(binding.key) !== word : binding.key !== `${word}.#`) return false
       if (!this.isBarred(binding)) return true
       const login = this.#barredLogins.get(bindingIdOf(binding))
-      if (login) this.#rights.missingGrants.count(login, topic, 'Sub')
+      if (login) this.#rights.missingGrants.count(login, topicOfKey(word), 'Sub')
       return false
     }
   }
@@ -124,7 +136,7 @@ export class TopicExchange implements FeedConsumer {
   prepareBinding({ key }: Binding): Promise<void> | undefined {
     const topic = this.#topicOf(key)
     const { spread } = this.#access
-    if (!topic || !spread) return spread?.prepare(firstWordOf(key))
+    if (!topic || !spread) return spread?.prepare(topicOfKey(key))
     return Promise.all([spread.lookUp(topic.name), spread.prepare(topic.name)]).then(() =>
       this.#access.others?.beforeBinding(topic.name),
     )
@@ -133,7 +145,7 @@ export class TopicExchange implements FeedConsumer {
   /** Checks a new binding's permission and prepares its topic's feed. Add the binding right after this call. */
   admitBinding(binding: Binding, actor: Actor): void {
     const { mappings, settings, vhosts } = this.#access.parts
-    const [name, topic] = [firstWordOf(binding.key), this.#topicOf(binding.key)]
+    const [name, topic] = [topicOfKey(binding.key), this.#topicOf(binding.key)]
     if (name === '*' || name === '#') return
     // An existing binding must keep its records, and this client must not join those who read them.
     const hasRecords = !this.isBarred(binding) && vhosts.find(DEFAULT_VHOST)?.bindings.has(binding)
@@ -166,7 +178,7 @@ export class TopicExchange implements FeedConsumer {
 
   /** Lets a barred binding get its topic's records from now on, if a client with the permission repeats it. */
   unbarIfPermitted(binding: Binding, actor: Actor): void {
-    if (this.isBarred(binding) && actor.login?.topicPermission(firstWordOf(binding.key), 'Sub') === 'allowed')
+    if (this.isBarred(binding) && actor.login?.topicPermission(topicOfKey(binding.key), 'Sub') === 'allowed')
       this.admitBinding(binding, actor)
   }
 
@@ -183,7 +195,7 @@ export class TopicExchange implements FeedConsumer {
       !this.#access.parts.vhosts.find(DEFAULT_VHOST)?.bindings.has(binding)
     )
       this.#unbar(bindingIdOf(binding))
-    this.#feeds.update(name)
+    this.#feeds.update(topicOfKey(name))
   }
 
   serving(): void {
@@ -215,7 +227,7 @@ export class TopicExchange implements FeedConsumer {
   }
 
   #topicOf(key: string): Destination | undefined {
-    return this.#access.destination(firstWordOf(key))
+    return this.#access.destination(topicOfKey(key))
   }
 }
 

@@ -1,30 +1,58 @@
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { MQTT_NAME, MQTT_RETAIN } from '../../../../protocol/model/kafka-settings.ts'
+import { ownLevelOf, wordOfLevel } from '../../../../protocol/model/topic-spellings.ts'
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
-import { isRoutedFor } from '../records/message-origin.ts'
+import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
+import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
+import { isDoneFor, isRoutedFor, routedAt } from '../records/message-origin.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Feeds } from './feeds.ts'
 
-/** A receiver of the messages that feeds read from topics: the `amq.topic` bindings, or the MQTT sessions. */
-export interface FeedConsumer {
-  subscribesTo(topic: string): boolean
-  /** Receives a topic's message. @param isOriginal whether it was restored to its published form, not converted */
-  onTopicMessage(message: QueueMessage, topic: string, isOriginal: boolean): void
+/** A topic's message under one spelling of the topic's name. It is valid only during `onTopicMessage`. */
+export interface FedMessage {
+  message: QueueMessage
+  /** The spelling, as the first level of an MQTT name. */
+  level: string
+  /** The whole routing key, which can be too long for `message.key`. Undefined if the record has no valid name. */
+  key: string | undefined
+  /** Whether a producer has written the record. If not, the message is restored to its published form. */
+  isRecord: boolean
+  /** Whether the message was published under this spelling, at another broker group. */
+  isAsPublished: boolean
+  isRetained: boolean
 }
 
-/** Keeps one feed open for each topic that a binding or an MQTT session subscribes to. */
+/** A receiver of the messages that feeds read from topics: the `amq.topic` bindings, or the MQTT sessions. */
+export interface FeedConsumer {
+  /** @param level a spelling of a topic, as the first level of an MQTT name */
+  subscribesTo(level: string): boolean
+  /** Called if any consumer subscribes to the spelling, or if the message is to be retained. */
+  onTopicMessage(fed: FedMessage): void
+}
+
+/** Keeps one feed open for each topic that a binding or an MQTT session subscribes to, or that retains messages. */
 export class TopicFeeds {
   readonly consumers: FeedConsumer[] = []
   readonly #access: TopicAccess
   readonly #feeds: Feeds
+  readonly #fed: FedMessage = {
+    message: new QueueMessage(),
+    level: '',
+    key: undefined,
+    isRecord: true,
+    isAsPublished: false,
+    isRetained: false,
+  }
 
   constructor(access: TopicAccess, feeds: Feeds) {
-    const { topics } = access.parts
+    const { policies, topics } = access.parts
     this.#access = access
     this.#feeds = feeds
     topics.follow((configs) => {
       for (const { topicName } of configs) this.update(topicName)
     })
+    policies.onChanged = (name) => this.update(name)
     topics.followRemovals(({ name }) => feeds.close(name))
   }
 
@@ -45,8 +73,11 @@ export class TopicFeeds {
     if (!this.#access.parts.engine.isServing) return
     this.#access.others?.update(name)
     if (!topic) return
-    if (this.isWanted(name)) this.#feeds.open(topic, (record) => this.dispatchRecord(record, name, true))
-    else this.#feeds.close(name)
+    if (!this.isWanted(name)) this.#feeds.close(name)
+    // A feed can also begin without `prepare`: by a topic setting, or for a subscription to the topic's Kafka name that
+    // a release before 0.13.0 has stored.
+    else
+      this.#feeds.open(topic, (record) => this.dispatchRecord(record, name, true), !this.isSubscribed(name))
   }
 
   serving(): void {
@@ -54,21 +85,70 @@ export class TopicFeeds {
   }
 
   isWanted(name: string): boolean {
-    return this.consumers.some((audience) => audience.subscribesTo(name))
+    if (this.isSubscribed(name) || this.isSubscribed(ownLevelOf(name))) return true
+    return (this.#access.settingsOf(name).get(MQTT_RETAIN) ?? 'none') !== 'none'
+  }
+
+  /** Whether a consumer subscribes to this spelling of a topic. */
+  isSubscribed(level: string): boolean {
+    for (const consumer of this.consumers) if (consumer.subscribesTo(level)) return true
+    return false
+  }
+
+  /**
+   * Returns the `ROUTED_MARK` for a message that is published under a spelling of its topic. The subscribers of the
+   * other spelling get it from the feed, which needs the message's origin.
+   */
+  markFor(topic: string, nameOrKey: string): string {
+    const own = ownLevelOf(topic)
+    const hasOthers = own !== topic && this.isSubscribed(nameOrKey.startsWith(topic) ? own : topic)
+    return hasOthers ? routedAt(this.#access.parts.settings.brokerName) : this.#access.mark
   }
 
   /** Passes a record to the subscribed consumers. @param isLocal whether the record is in this broker's log */
   dispatchRecord(record: RecordScan, name: string, isLocal: boolean): void {
     const { parts, reader } = this.#access
     const mark = reader.markOf(record)
-    if (isRoutedFor(mark, parts.settings.brokerName)) return
-    const isOriginal = mark !== undefined
-    const message = isOriginal ? reader.originalOf(record) : reader.convert(record, TOPIC_EXCHANGE, name)
+    if (isDoneFor(mark, parts.settings.brokerName, name)) return
+    const [own, isRetained] = [ownLevelOf(name), this.#read(record, name, mark === undefined)]
+    const { isRecord, message } = this.#fed
+    const usedLevel = message.key.startsWith(name) ? name : own
+    const published = isRecord ? undefined : usedLevel
+    const routed = isRoutedFor(mark, parts.settings.brokerName) ? published : undefined
     this.#feeds.admit(message, isLocal ? record : undefined)
     // Check for room once for all consumers, or a retry after a refusal would give earlier ones a duplicate.
     parts.engine.withSingleCheck(0, () => {
-      for (const audience of this.consumers)
-        if (audience.subscribesTo(name)) audience.onTopicMessage(message, name, isOriginal)
+      if (own !== routed) this.#passOn(own, own === published, isRetained)
+      if (name !== routed && name !== own) this.#passOn(name, name === published, false)
     })
+  }
+
+  /** Reads a record into `#fed`. @returns whether it is to be retained */
+  #read(record: RecordScan, topic: string, isRecord: boolean): boolean {
+    const [fed, { reader }] = [this.#fed, this.#access]
+    fed.isRecord = isRecord
+    if (!isRecord) {
+      fed.message = reader.originalOf(record)
+      fed.key = fed.message.format === SESSION_FORMAT ? routingKeyOfName(fed.message.key) : fed.message.key
+      return false
+    }
+    const settings = this.#access.settingsOf(topic)
+    fed.message = reader.convert(record, TOPIC_EXCHANGE, topic, settings.get(MQTT_NAME) === 'key')
+    fed.key = reader.wholeKey
+    const retention = settings.get(MQTT_RETAIN)
+    return retention === 'all' || (retention === 'header' && reader.asksToBeRetained)
+  }
+
+  /** Gives `#fed` to the consumers under one spelling of its topic. All spellings have the same length. */
+  #passOn(level: string, isAsPublished: boolean, isRetained: boolean): void {
+    if (!isRetained && !this.isSubscribed(level)) return
+    const [fed, word] = [this.#fed, wordOfLevel(level)]
+    const { key, message } = fed
+    message.key = (message.format === SESSION_FORMAT ? level : word) + message.key.slice(level.length)
+    fed.key = key && word + key.slice(level.length)
+    fed.level = level
+    fed.isAsPublished = isAsPublished
+    fed.isRetained = isRetained
+    for (const consumer of this.consumers) consumer.onTopicMessage(fed)
   }
 }

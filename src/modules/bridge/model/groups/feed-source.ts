@@ -12,7 +12,7 @@ import {
   type WantedTopic,
 } from '../../../../protocol/peer/copy-calls.ts'
 import { queueCountOf } from '../feeds/feeds.ts'
-import { isRoutedFor } from '../records/message-origin.ts'
+import { isDoneFor } from '../records/message-origin.ts'
 import { readRecordsFrom } from '../records/stored-records.ts'
 import { readWaitMs } from '../topics/topic-tail.ts'
 import { LONG_POLL_MS, makeDurable } from './copying.ts'
@@ -140,7 +140,7 @@ export class FeedSource {
     const { access, stats } = this.#parts
     let [count, end] = [0, 0]
     for (const record of recordsIn(records)) {
-      if (isRoutedFor(access.reader.markOf(record), group)) continue
+      if (isDoneFor(access.reader.markOf(record), group, topic.name)) continue
       if (end < record.at) records.copyWithin(end, record.at, record.at + record.bytes)
       end += record.bytes
       count++

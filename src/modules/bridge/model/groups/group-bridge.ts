@@ -83,6 +83,7 @@ export class GroupBridge implements OtherGroups {
     this.source.wakeAll()
     if (scope.isClosed || !engine.isServing) return
     for (const topic of topics) this.update(topic)
+    this.feeds.isTakingOver = false
     this.outboxes.deleteOrphans()
     this.inbox.dropStaleReceipts()
   }

@@ -1,3 +1,4 @@
+import { ownLevelOf } from '../../../../protocol/model/topic-spellings.ts'
 import type { WantedTopic } from '../../../../protocol/peer/copy-calls.ts'
 import { FeedLink } from './feed-link.ts'
 import type { CatalogueTopic, GroupParts } from './group-parts.ts'
@@ -10,6 +11,8 @@ const ANY_TOPIC = ''
 
 /** Decides which topics this broker copies from which other broker groups, and from what time on. */
 export class RemoteFeeds {
+  /** True until each topic was updated once after a takeover. */
+  isTakingOver = true
   readonly #parts: GroupParts
   /** The link to each source group, by group name. */
   readonly #links = new Map<string, FeedLink>()
@@ -36,12 +39,17 @@ export class RemoteFeeds {
     const hasJournal = isWanted || engine.entryNumber >= 0
     if (hasJournal && directory.isJoined && !remotePositions.all.has(ANY_TOPIC)) this.#startFromNow(ANY_TOPIC)
     const topic = isWanted ? directory.find(name) : undefined
+    // As for a local feed, do not copy old records for a topic setting, or for a subscription of an older release.
+    const isInherited = this.isTakingOver || !topicFeeds.isSubscribed(ownLevelOf(name))
+    if (topic && isInherited && !topicFeeds.isSubscribed(name) && !remotePositions.all.has(name))
+      this.#startFromNow(name)
     if (topic) this.#linkToSources(topic)
     else if (remotePositions.all.has(name)) this.#keepLinks(name, [])
     if (!isWanted) remotePositions.delete(name)
   }
 
   reset(): void {
+    this.isTakingOver = true
     for (const link of this.#links.values()) link.end()
     this.#links.clear()
   }

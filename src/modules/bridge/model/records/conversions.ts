@@ -3,27 +3,31 @@
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ConvertedMessage } from '../../../amqp/model/formats/converted-message.ts'
 import { FittingHeaders, isShort } from '../../../amqp/model/formats/head-limits.ts'
-import type { MessageFormats } from '../../../amqp/model/message-formats.ts'
+import { replyAddressOf, topicKeyIn } from '../../../amqp/model/jms-message/reply-address.ts'
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { NO_FIELDS, textOf } from '../../../amqp/model/types/table.ts'
-import { nameOfRoutingKey, type Origin, routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
+import { type Origin, routingKeyOfName, validNameOf } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import type { Qos } from '../../../mqtt/model/types/options.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
 
 /** Converts an MQTT message to an AMQP message for `amq.topic`. */
 export function toExchangeMessage(
-  formats: MessageFormats,
+  access: TopicAccess,
   source: QueueMessage,
   key: string,
   qos: Qos,
 ): QueueMessage {
+  const { formats } = access.parts.vhosts
   const { contentType, correlationId, headers, replyTo } = formats.headOf(source.format).propertiesOf(source)
   const [format, message] = [formats.of(DEFAULT_FORMAT), withBodyOf(source, TOPIC_EXCHANGE, key)]
   const properties: MessageProperties = { deliveryMode: qos === 0 ? 1 : 2 }
   if (isShort(contentType)) properties.contentType = contentType
   if (isShort(correlationId)) properties.correlationId = correlationId
-  if (isShort(replyTo)) properties.replyTo = routingKeyOfName(replyTo)
+  const address = replyTo && replyAddressOf({ kind: 'topic', name: routingKeyOfName(replyTo) })
+  if (isShort(address)) properties.replyTo = address
+  else if (replyTo) access.reportUnmapped(replyTo, 'its message has no reply address')
   format.setProperties(message, properties)
   message.ttlMs = source.ttlMs
   const fitting = new FittingHeaders()
@@ -34,13 +38,18 @@ export function toExchangeMessage(
   return message
 }
 
-/** Converts a message from `amq.topic` or from a feed to an MQTT message. */
+/**
+ * Converts a message from `amq.topic` or from a feed to an MQTT message.
+ * @param isRecord whether a producer has written it to a topic, so that its reply address is an MQTT name already
+ */
 export function toMqttMessage(
-  formats: MessageFormats,
+  access: TopicAccess,
   source: QueueMessage,
   name: string,
   origin: Origin,
+  isRecord: boolean,
 ): QueueMessage {
+  const { formats } = access.parts.vhosts
   const properties = formats.of(source.format).propertiesOf(source)
   const message = withBodyOf(source, origin, name)
   if (source instanceof ConvertedMessage) {
@@ -48,7 +57,10 @@ export function toMqttMessage(
     // An MQTT client can publish only to topics, so drop any other reply destination.
     properties.replyTo = replyTo?.kind === 'topic' ? replyTo.name : ''
   }
-  if (properties.replyTo && origin !== 'topic') properties.replyTo = nameOfRoutingKey(properties.replyTo)
+  const key = topicKeyIn(properties.replyTo ?? '') ?? (isRecord ? undefined : properties.replyTo)
+  if (key)
+    properties.replyTo =
+      validNameOf(key) ?? access.reportUnmapped(key, 'its message has no response topic') ?? ''
   formats.headOf(SESSION_FORMAT).setProperties(message, properties)
   message.ttlMs = source.ttlMs
   return message

@@ -1,6 +1,7 @@
 import { packMessage } from '../../../../broker/queues/journal/message-record.ts'
 import { Packer } from '../../../../broker/queues/model/packing.ts'
 import { NO_KEYS, type QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { ownLevelOf } from '../../../../protocol/model/topic-spellings.ts'
 
 /** The property that marks each topic record that came from an exchange or a queue. */
 export const ROUTED_MARK = 'TERN_ROUTED'
@@ -13,7 +14,12 @@ export function routedAt(group: string): string {
   return `@${group}`
 }
 
-/** Whether a group has routed the record already, so that its feeds skip it. */
+/** Whether a group's feed skips the record. It does not if it may owe the record to the topic's other spelling. */
+export function isDoneFor(mark: string | undefined, group: string, topic: string): boolean {
+  return mark === ROUTED_EVERYWHERE || (isRoutedFor(mark, group) && ownLevelOf(topic) === topic)
+}
+
+/** Whether a group has routed the record already, under the name with which it was published. */
 export function isRoutedFor(mark: string | undefined, group: string): boolean {
   return mark !== undefined && (mark === ROUTED_EVERYWHERE || mark === routedAt(group))
 }

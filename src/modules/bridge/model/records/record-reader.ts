@@ -12,14 +12,21 @@ import { KEY_HEADER, SHARED_PROPERTIES } from '../../../amqp/model/formats/recor
 import type { MessageFormats } from '../../../amqp/model/message-formats.ts'
 import type { HeaderValue, MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { CONVERTED_HEADERS_MAX, DEFAULT_FORMAT } from '../../../amqp/model/types/message-format.ts'
+import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
+import { isValidName, topicOfName } from '../../../mqtt/model/types/names.ts'
 import { ORIGIN_HEADER, ROUTED_MARK } from './message-origin.ts'
 
 const ID_NAMES = [PropertyName.UNIQ_KEY]
+const RETAIN_HEADER = 'x-retain'
 const PERSISTENT = 2
 const NO_BYTES: Buffer = Buffer.alloc(0)
 
 /** Converts topic records to queue messages. Each result is valid until the next call. */
 export class RecordReader {
+  /** The whole routing key of the last converted record, however long. Undefined if its tag or key is no name. */
+  wholeKey: string | undefined
+  /** Whether the last converted record has the header `x-retain: true`. */
+  asksToBeRetained = false
   readonly #content = new RecordContent()
   readonly #extras = new RecordExtras()
   readonly #reader = new VarintReader()
@@ -60,18 +67,25 @@ export class RecordReader {
     return this.#message
   }
 
-  /** Converts a RocketMQ or Kafka producer's record to a queue message, with `TOPIC.TAG` as routing key. */
-  convert(record: RecordScan, exchange: string, topic: string): QueueMessage {
+  /**
+   * Converts a RocketMQ or Kafka producer's record to a queue message, with `TOPIC.TAG` as routing key.
+   * @param isNamedByKey whether a record key that is an MQTT name under the topic takes the place of the tag
+   */
+  convert(record: RecordScan, exchange: string, topic: string, isNamedByKey = false): QueueMessage {
     const [content, format, message] = [this.#content, this.#formats.of(DEFAULT_FORMAT), this.#message]
     const fields = Buffer.allocUnsafe(content.read(record))
     this.#reader.begin(fields, 0, content.put(fields, 0))
     const key = this.#readField()
     message.setBody(this.#readField() ?? NO_BYTES)
     const headers = this.#readHeaders(key)
-    const tag = content.properties.optionalText(PropertyName.TAGS)
+    // A tag that does not fit into the properties is among the other headers.
+    const tag = content.properties.optionalText(PropertyName.TAGS) ?? headers.get(PropertyName.TAGS) ?? ''
+    const ofTag = typeof tag === 'string' ? topic + (tag && `.${tag}`) : undefined
+    this.wholeKey = isNamedByKey && key ? (routingKeyOf(key, topic) ?? (tag ? ofTag : undefined)) : ofTag
+    this.asksToBeRetained = headers.get(RETAIN_HEADER) === 'true'
     message.exchange = exchange
-    message.key = tag && isShort(`${topic}.${tag}`) ? `${topic}.${tag}` : topic
-    if (message.key !== topic) headers.delete(PropertyName.TAGS)
+    message.key = isShort(this.wholeKey) ? this.wholeKey : topic
+    if (tag && message.key === ofTag) headers.delete(PropertyName.TAGS)
     format.setProperties(message, this.#propertiesOf(record, headers))
     // Add the headers afterwards, so that none of them acts as a routing key.
     format.putHeaders(message, Object.fromEntries(headers))
@@ -114,4 +128,11 @@ export class RecordReader {
     const bytes = reader.field(-1)
     return bytes < 0 ? null : reader.buffer.subarray(reader.at - bytes, reader.at)
   }
+}
+
+/** A record key names only what is under its own topic, because its producer may have no other permission. */
+function routingKeyOf(recordKey: Buffer, topic: string): string | undefined {
+  const name = isUtf8(recordKey) ? recordKey.toString() : ''
+  if (!isValidName(name) || topicOfName(name) !== topic) return undefined
+  return topic + routingKeyOfName(name).slice(topic.length)
 }

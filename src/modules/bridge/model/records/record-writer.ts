@@ -6,10 +6,12 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { quotaExceeded } from '../../../../broker/tables/quotas/quotas.ts'
 import { murmur2 } from '../../../../protocol/bytes/murmur2.ts'
 import { isWritable } from '../../../../protocol/model/permission.ts'
+import { topicOfKey } from '../../../../protocol/model/topic-spellings.ts'
 import { ConvertedMessage } from '../../../amqp/model/formats/converted-message.ts'
 import { type RecordHeaders, recordHeadersOf } from '../../../amqp/model/formats/record-headers.ts'
 import { GROUP_HEADER } from '../../../amqp/model/types/jms-format.ts'
 import { recordBytesMax } from '../../../amqp/model/types/vhost-extension.ts'
+import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 import type { Destination } from '../types/other-groups.ts'
@@ -25,8 +27,10 @@ export class RecordWriter {
   readonly #parts: BridgeParts
   readonly #held: HeldRecords
   readonly #sender: RecordSender
+  readonly #onEmptyTag: (key: string) => void
 
-  constructor(parts: BridgeParts, held: HeldRecords) {
+  constructor(parts: BridgeParts, held: HeldRecords, onEmptyTag: (key: string) => void) {
+    this.#onEmptyTag = onEmptyTag
     this.#parts = parts
     this.#held = held
     this.#sender = new RecordSender(parts)
@@ -83,14 +87,14 @@ export class RecordWriter {
 
   /** Writes a message to the topic queue chosen by the hash of its JMS group id, or else of its routing key. */
   writeByKey(topic: Destination, message: QueueMessage, isAtomic: boolean, mark = ROUTED_EVERYWHERE): number {
-    const { headers, key, needsOrigin } = this.headersOf(message, tagOf(topic, message.key))
+    const { headers, key, needsOrigin } = this.headersOf(message, this.#tagOf(topic, message.key))
     return this.#writeToDestination(topic, message, { key, headers, needsOrigin, mark }, isAtomic)
   }
 
   /** Writes an MQTT message. Its MQTT topic name becomes the record key, and chooses the queue. */
   writeByName(topic: Destination, message: QueueMessage, isAtomic: boolean, mark: string): number {
     const { key } = message
-    const { headers } = this.headersOf(message, tagOf(topic, key.replaceAll('/', '.')))
+    const { headers } = this.headersOf(message, this.#tagOf(topic, routingKeyOfName(key)))
     return this.#writeToDestination(topic, message, { key, headers, needsOrigin: false, mark }, isAtomic)
   }
 
@@ -118,6 +122,13 @@ export class RecordWriter {
   /** Makes the confirm of a duplicate publish wait until the topic's earlier records are durable. */
   demandForDuplicate(topic: Destination): number {
     return this.#parts.engine.demand(this.#copiesFor(topic), true)
+  }
+
+  /** Returns a routing key without its leading topic name. All spellings of that name have the same length. */
+  #tagOf({ name }: Destination, key: string): string {
+    if (topicOfKey(key) !== name) return key
+    if (key.length === name.length + 1) this.#onEmptyTag(key)
+    return key.slice(name.length + 1)
   }
 
   #writeToDestination(
@@ -164,11 +175,6 @@ export class RecordWriter {
     const { confirmations, policies } = this.#parts
     return confirmations.copiesFor(policies.of(name).copiesMin ?? 1)
   }
-}
-
-/** Returns a routing key without its leading topic name. */
-function tagOf({ name }: Destination, key: string): string {
-  return `${key}.`.startsWith(`${name}.`) ? key.slice(name.length + 1) : key
 }
 
 function hashOf(message: QueueMessage): number {

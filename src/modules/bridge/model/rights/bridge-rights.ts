@@ -87,12 +87,11 @@ export class BridgeRights {
   }
 
   #isProtected(topic: string): boolean {
-    const { catalogue, definitions, policies } = this.#broker
+    const { catalogue } = this.#broker
     const isLocal = this.#access.ordinaryTopic(topic) !== undefined
     // Another group marks its topics in its own upgrade, and the catalogue's level is raised after the last one.
     if (!this.isInForce || (!isLocal && (catalogue.get(CLUSTER, '')?.level ?? 0) < ROLES_LEVEL)) return true
-    const { configs } = isLocal ? policies.of(topic) : definitions.topic(topic)
-    return configs.get(PROTECTED_NAME)?.toLowerCase() === 'true'
+    return this.#access.settingsOf(topic).get(PROTECTED_NAME)?.toLowerCase() === 'true'
   }
 
   /** Names the consumers and MQTT sessions whose users have a Deny that does not follow the message yet. */

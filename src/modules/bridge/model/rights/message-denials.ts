@@ -2,11 +2,12 @@ import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import { decidingEntry, hasDeny, isDenied, type Policies } from '../../../../auth/policy.ts'
 import type { Principal } from '../../../../auth/principal.ts'
 import { VHOST_OPERATIONS } from '../../../../auth/vhost-policies.ts'
+import { topicOfKey } from '../../../../protocol/model/topic-spellings.ts'
 import type { DenialTest } from '../../../amqp/model/types/vhost-extension.ts'
 import { decidingRule, NO_RULES, ownDenialsIn, sectionOf } from '../../../mqtt/model/devices/device-rules.ts'
 import type { DeviceTables } from '../../../mqtt/model/devices/device-tables.ts'
 import { nameOfRoutingKey } from '../../../mqtt/model/types/foreign.ts'
-import { firstWordOf, type TopicAccess } from '../topics/topic-access.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
 
 type Action = 'read' | 'write'
 
@@ -74,7 +75,7 @@ export class MessageDenials {
     const ofMqtt = policies && hasDeny(policies, 'Mqtt', anyOf, ip) ? policies : undefined
     if (denials.length === 0 && !ofTopics && !ofMqtt) return undefined
     return (key) => {
-      if (ofTopics && this.isTopicDenied(ofTopics, firstWordOf(key), ip)) return true
+      if (ofTopics && this.isTopicDenied(ofTopics, topicOfKey(key), ip)) return true
       if (denials.length === 0 && !ofMqtt) return false
       const name = nameOfRoutingKey(key)
       if (decidingRule(denials, action, name)) return true

@@ -1,7 +1,7 @@
 import type { Policies } from '../../../../auth/policy.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { isShort } from '../../../amqp/model/formats/head-limits.ts'
+import { topicOfKey, wordOfLevel } from '../../../../protocol/model/topic-spellings.ts'
 import type { BindingFilter, RouteFinder } from '../../../amqp/model/route-finder.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { DEMAND_SHIFT, NEEDS_SYNC, REFUSED, ROUTED } from '../../../amqp/model/types/outcome.ts'
@@ -9,15 +9,21 @@ import { type Route, recordBytesMax } from '../../../amqp/model/types/vhost-exte
 import {
   type BridgePermit,
   nameOfRoutingKey,
-  type Origin,
   routingKeyOfName,
+  validNameOf,
 } from '../../../mqtt/model/types/foreign.ts'
-import { firstLevelOf, matches, SESSION_FORMAT, withoutSharePrefix } from '../../../mqtt/model/types/names.ts'
+import {
+  firstLevelOf,
+  matches,
+  SESSION_FORMAT,
+  topicOfName,
+  withoutSharePrefix,
+} from '../../../mqtt/model/types/names.ts'
 import type { Qos } from '../../../mqtt/model/types/options.ts'
 import type { ProtocolBridge, Sender } from '../../../mqtt/model/types/protocol-bridge.ts'
 import type { TopicMapping } from '../../../mqtt/model/types/topic-mappings.ts'
-import type { TopicExchange } from '../feeds/topic-exchange.ts'
-import type { FeedConsumer, TopicFeeds } from '../feeds/topic-feeds.ts'
+import { isRoutingKey, type TopicExchange } from '../feeds/topic-exchange.ts'
+import type { FedMessage, FeedConsumer, TopicFeeds } from '../feeds/topic-feeds.ts'
 import { toExchangeMessage, toMqttMessage } from '../records/conversions.ts'
 import { ROUTED_EVERYWHERE } from '../records/message-origin.ts'
 import type { BridgeRights } from '../rights/bridge-rights.ts'
@@ -32,11 +38,14 @@ const OPEN_TOPIC_WARNING =
 const CLOSED_EXCHANGE_WARNING =
   'a message does not reach amq.topic: MQTT has users or an ACL. Give AMQP users too, and grant write to the client or to mqttTopicUser'
 
+const MISSED_SUBSCRIBERS = 'MQTT subscribers do not get the message'
+
 const ALL_BINDINGS: BindingFilter = () => true
 
 /** Connects MQTT sessions with the `amq.topic` exchange and with log topics (docs/mqtt/topics.md). */
 export class SessionBridge implements ProtocolBridge, FeedConsumer {
   mappings: readonly TopicMapping[] = []
+  isGuarded = (): boolean => false
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
   readonly #exchange: TopicExchange
@@ -72,13 +81,13 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
   /** Looks up the topics of new filters. Call it before adding the first of them. @throws MqError busy */
   prepareFilters(filters: readonly string[]): void {
     const { spread } = this.#access
-    const levels = new Set(filters.map((filter) => firstLevelOf(withoutSharePrefix(filter))))
+    const levels = new Set(filters.map((filter) => topicOfName(withoutSharePrefix(filter))))
     const waits = [...levels].filter((level) => level !== '#' && level !== '+' && spread?.prepare(level))
     if (waits.length > 0) throw new MqError('busy', 'the brokers of a topic are being looked up. Try again')
   }
 
   admitFilter(filter: string, permit: BridgePermit): boolean {
-    const level = firstLevelOf(filter)
+    const level = topicOfName(filter)
     if (this.#access.spread?.isPartlyRead(level) && permit.mayUseTopic(level, 'Sub')) {
       this.#access.spread.refuse(level)
       return false
@@ -95,58 +104,74 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
   }
 
   countMissed(permit: BridgePermit, name: string): void {
-    const topic = firstLevelOf(name)
+    const topic = topicOfName(name)
     if (!permit.hasOpenTopics && permit.topicPermission(topic, 'Sub') === 'missing')
       this.#rights.missingGrants.count(permit, topic, 'Sub')
   }
 
   isTopicDenied(policies: Policies, name: string, ip: string): boolean {
-    return this.#rights.isTopicDenied(policies, firstLevelOf(name), ip)
+    return this.#rights.isTopicDenied(policies, topicOfName(name), ip)
   }
 
   filtersChanged(firstLevel: string): void {
-    this.#feeds.update(firstLevel)
+    this.#feeds.update(topicOfName(firstLevel))
   }
 
-  subscribesTo(topic: string): boolean {
-    return this.#access.parts.sessions.hasFilters(topic)
+  subscribesTo(level: string): boolean {
+    return this.#access.parts.sessions.hasFilters(level)
   }
 
-  onTopicMessage(message: QueueMessage, _topic: string, isOriginal: boolean): void {
-    if (message.format === SESSION_FORMAT) this.#access.parts.sessions.deliver(message, BRIDGED_QOS, true)
-    else if (isOriginal) this.#deliver(message, nameOfRoutingKey(message.key), 'both', true)
-    // In a tag, both dots and slashes separate MQTT topic levels.
-    else this.#deliver(message, nameOfRoutingKey(message.key.replaceAll('/', '.')), 'topic', true)
+  onTopicMessage({ isAsPublished, isRecord, isRetained, key, level, message }: FedMessage): void {
+    const { sessions } = this.#access.parts
+    if (!isRetained && !this.subscribesTo(level)) return
+    if (message.format === SESSION_FORMAT) {
+      // The publisher has not used the other spelling, so its subscribers get the message as readers of the topic.
+      message.exchange = isAsPublished ? '' : 'topic'
+      sessions.deliver(message, BRIDGED_QOS, true)
+      return
+    }
+    const name = validNameOf(key ?? '') ?? this.#access.reportUnmapped(key ?? level, MISSED_SUBSCRIBERS)
+    const retains = isRetained && this.#mayRetain(level)
+    if (name === undefined || !(retains || sessions.hasMatch(name, true))) return
+    const converted = toMqttMessage(this.#access, message, name, isAsPublished ? 'both' : 'topic', isRecord)
+    if (retains) sessions.deliverRetained(converted, BRIDGED_QOS)
+    else sessions.deliver(converted, BRIDGED_QOS, true)
   }
 
   /** Whether an MQTT subscriber matches and may read an `amq.topic` message. Only then does it count as routed. */
   hasPermittedSubscriber({ key }: QueueMessage): boolean {
     const { sessions } = this.#access.parts
-    if (sessions.counts.subscriptions === 0 || !isBridgeable(key)) return false
-    return sessions.hasSubscriberWithPermit(nameOfRoutingKey(key), (permit) =>
-      permit.mayUseExchange('read', key),
-    )
+    const name = sessions.counts.subscriptions > 0 ? nameOfRoutingKey(key) : undefined
+    if (!name || !sessions.hasSubscriberWithPermit(name, (permit) => permit.mayUseExchange('read', key)))
+      return false
+    if (validNameOf(key, name) !== undefined) return true
+    // If a topic takes the message, `deliver` counts it.
+    if (!this.#access.destination(topicOfKey(key))) this.#access.reportUnmapped(key, MISSED_SUBSCRIBERS)
+    return false
   }
 
   /** Delivers an `amq.topic` message to MQTT sessions. Call it only if sessions or a topic have claimed it. */
   deliver(route: Route): void {
+    const { sessions } = this.#access.parts
     const message = route.plain
-    if (this.#access.parts.sessions.counts.subscriptions > 0)
-      this.#deliver(
-        message,
-        nameOfRoutingKey(message.key),
-        this.#exchange.topicFor(route) ? 'both' : 'exchange',
-      )
+    const name = sessions.counts.subscriptions > 0 ? nameOfRoutingKey(message.key) : undefined
+    if (!name || !sessions.hasMatch(name, false)) return
+    const origin = this.#exchange.topicFor(route) ? 'both' : 'exchange'
+    if (validNameOf(message.key, name) === undefined)
+      this.#access.reportUnmapped(message.key, MISSED_SUBSCRIBERS)
+    else sessions.deliver(toMqttMessage(this.#access, message, name, origin, false), BRIDGED_QOS, false)
   }
 
-  #deliver(message: QueueMessage, name: string, origin: Origin, isLiteral = false): void {
-    const { vhosts, sessions } = this.#access.parts
-    if (sessions.hasMatch(name, isLiteral))
-      sessions.deliver(toMqttMessage(vhosts.formats, message, name, origin), BRIDGED_QOS, isLiteral)
+  /** While anyone can write topics, a record must not replace a retained message that MQTT's rules protect. */
+  #mayRetain(topic: string): boolean {
+    const { log, settings } = this.#access.parts
+    if (settings.hasUsers || !this.isGuarded()) return true
+    log.warn({ topic }, 'a record is not retained: MQTT has users or an ACL, but anyone can write topics')
+    return false
   }
 
   topicNamedBy(nameOrFilter: string): Destination | undefined {
-    return this.#access.destination(firstLevelOf(nameOrFilter))
+    return this.#access.destination(topicOfName(nameOrFilter))
   }
 
   /** Returns the log topic that stores an MQTT publish, if any. */
@@ -159,13 +184,15 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
   }
 
   #write(topic: Destination, message: QueueMessage, qos: Qos): number {
-    const { mark, writer } = this.#access
+    const { writer } = this.#access
     // Mark a record that reached its topic through a mapping so that no feed delivers it: mappings are one-way.
     return writer.writeByName(
       topic,
       message,
       qos === 2,
-      firstLevelOf(message.key) === topic.name ? mark : ROUTED_EVERYWHERE,
+      topicOfName(message.key) === topic.name
+        ? this.#feeds.markFor(topic.name, message.key)
+        : ROUTED_EVERYWHERE,
     )
   }
 
@@ -190,19 +217,22 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     topic: Destination | undefined,
   ): RouteFinder | undefined {
     const { engine, vhosts } = this.#access.parts
-    const word = firstLevelOf(message.key).replaceAll('.', '/')
-    if (!isBridgeable(message.key) || !this.#exchange.mayMatch(word)) return undefined
+    const word = wordOfLevel(firstLevelOf(message.key))
+    if (!this.#exchange.mayMatch(word)) return undefined
     const key = routingKeyOfName(message.key)
     const mayWrite = permit.mayUseExchange('write', key)
     // The topic's own bindings need no write permission: they get the message here, instead of from the feed.
-    if (!mayWrite && topic?.name !== word)
+    if (!mayWrite && topic?.name !== topicOfKey(word))
       return permit.hasOpenTopics
         ? this.#reportUnroutable({ name: message.key.slice(0, 200) }, CLOSED_EXCHANGE_WARNING)
         : undefined
-    if (!isShort(key))
-      return this.#reportUnroutable({}, 'a message does not reach amq.topic: its name is too long for a key')
+    // Names that start with `$` belong to the broker.
+    if (key[0] === '$' || !isRoutingKey(key)) {
+      if (key[0] !== '$') engine.totals.unroutable++
+      return this.#access.reportUnmapped(message.key, 'the message does not reach amq.topic')
+    }
     const accepts = mayWrite ? ALL_BINDINGS : this.#exchange.bindingFilterFor(word)
-    const converted = toExchangeMessage(vhosts.formats, message, key, qos)
+    const converted = toExchangeMessage(this.#access, message, key, qos)
     const route = vhosts.find(DEFAULT_VHOST)?.publisher.checkForward(TOPIC_EXCHANGE, converted, accepts)
     if (!route?.outcome) return undefined
     route.isAtomic = qos === 2
@@ -224,9 +254,4 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     engine.totals.unroutable++
     log.warn(fields, text)
   }
-}
-
-/** Whether a message can pass between MQTT and `amq.topic`. Names that start with `$` belong to the broker. */
-function isBridgeable(nameOrKey: string): boolean {
-  return nameOrKey !== '' && nameOrKey[0] !== '$'
 }

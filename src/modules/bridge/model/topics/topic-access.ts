@@ -40,6 +40,17 @@ export class TopicAccess {
     return this.others?.remoteTopic(name) ?? this.ordinaryTopic(name)
   }
 
+  settingsOf(name: string): ReadonlyMap<string, string> {
+    const { definitions, policies } = this.parts
+    return (this.ordinaryTopic(name) ? policies.of(name) : definitions.topic(name)).configs
+  }
+
+  /** Counts a name that has no exact form in another protocol. @param effect what happens to the message */
+  reportUnmapped(name: string, effect: string): undefined {
+    this.parts.sessions.totals.unmappedNames++
+    this.parts.log.warn({ name: name.slice(0, 200) }, `a name has no form in another protocol: ${effect}`)
+  }
+
   /** The `ROUTED_MARK` that keeps feeds from repeating a message that this group has already routed directly. */
   get mark(): string {
     return this.others?.mayHaveSubscribers ? routedAt(this.parts.settings.brokerName) : ROUTED_EVERYWHERE
@@ -51,7 +62,9 @@ export class TopicAccess {
   }
 
   get writer(): RecordWriter {
-    this.#writer ??= new RecordWriter(this.parts, this.held)
+    this.#writer ??= new RecordWriter(this.parts, this.held, (key) =>
+      this.reportUnmapped(key, 'its record has no tag'),
+    )
     return this.#writer
   }
 
@@ -59,10 +72,4 @@ export class TopicAccess {
     this.#watches ??= new QueueWatches(this.parts)
     return this.#watches
   }
-}
-
-/** Returns the part of a routing key that names a topic. */
-export function firstWordOf(key: string): string {
-  const end = key.indexOf('.')
-  return end < 0 ? key : key.slice(0, end)
 }

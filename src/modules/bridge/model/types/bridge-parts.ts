@@ -36,6 +36,8 @@ export interface BridgeParts {
   readonly stats: BrokerStats
   /** Deletes the topic of a stream or an exchange, even if it is a system topic. */
   readonly deletions: { deleteVhostTopic(topic: string): Promise<void> | undefined }
+  /** Knows the settings of topics on other broker groups too. */
+  readonly definitions: { topic(name: string): { readonly configs: ReadonlyMap<string, string> } }
   readonly engine: QueueEngine
   readonly vhosts: VirtualHosts
   readonly sessions: Sessions

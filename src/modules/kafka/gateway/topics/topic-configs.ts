@@ -5,6 +5,8 @@ import {
   checkWithoutBucket,
   KAFKA_SETTINGS,
   kafkaRuleOf,
+  MQTT_NAME,
+  MQTT_RETAIN,
   PROTECTED_NAME,
 } from '../../../../protocol/model/kafka-settings.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../../../../protocol/model/remote-storage.ts'
@@ -138,8 +140,10 @@ export function allConfigsOf(
   topic?: string,
 ): ConfigEntry[] {
   const { settings, state } = parts
-  const added = new Map([
+  const added = new Map<string, boolean | string>([
     ['ternmq.key.index', settings.kafkaKeyIndex],
+    [MQTT_NAME, 'tag'],
+    [MQTT_RETAIN, 'none'],
     [PROTECTED_NAME, false],
     [BY_RECORD_TIME, false],
     ['ternmq.whole.batches', state.topicForms.isWholeByDefault(topic, settings)],

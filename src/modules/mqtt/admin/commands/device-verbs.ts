@@ -96,6 +96,10 @@ const addRule = verb('device', 'add-rule', {
   options: { ...ruleOptions, enforce: flag('confirm the first rule, which refuses all that no rule allows') },
   async run(context, input) {
     if (!input.all && /%[uc]/.test(input.filter)) context.warn('%u and %c are replaced only with --all')
+    if (input.all && input.access !== 'deny' && /^[\w-]+%[uc]\w/.test(input.filter))
+      context.warn(
+        '%u and %c are replaced in this rule. If its first level is a Kafka topic, write that with dots',
+      )
     await changeDevices(context, deviceCalls.TERN_ADD_DEVICE_RULE, ruleFields(input))
     return done('The rule was added.', ruleRowOf(input))
   },

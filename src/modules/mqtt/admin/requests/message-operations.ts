@@ -48,7 +48,8 @@ export const messageOperations: SessionOperations<RequestName> = {
       bytesMax: BROWSED_BYTES_MAX,
       async rowOf(topicName): Promise<DeviceMessage | undefined> {
         const message = await reports.retained(topicName)
-        if (!message) return undefined
+        // A message from a log topic also needs the permission for that topic.
+        if (!message || !adminRequest.sender.permit.mayReceive(topicName, message)) return undefined
         const content = contentOf(broker, message, shownBytes)
         return {
           topicName,

@@ -16,13 +16,13 @@ export interface DeviceParts {
 }
 
 /** The current users and ACL rules for MQTT clients, shared by all permits (docs/mqtt/security.md). */
-export class DeviceAccounts {
-  readonly parts: DeviceParts
+export class DeviceAccounts<Parts extends Omit<DeviceParts, 'access'> = DeviceParts> {
+  readonly parts: Parts
   #patternText: string | undefined
   #patterns = NO_RULES
   readonly tables: DeviceTables
 
-  constructor(parts: DeviceParts) {
+  constructor(parts: Parts) {
     this.tables = parts.broker.feature(mqttModel).devices
     this.parts = parts
   }

@@ -32,3 +32,14 @@ it('a device pattern matches as a comparison of levels does, whatever the names 
     assert.equal(rule !== undefined, isCovered(levels, topic, name), `${filter} ${topic} ${name}`)
   }
 })
+
+it('a denial covers both spellings of a topic, and a rule that allows covers only its own', () => {
+  const names = { user: 'ann', clientId: 'c' }
+  const topics = ['shop.users/ann/a.b', 'shop%users/ann/a.b', 'shopannsers/ann/a.b', 'shop.users/ann/a%b']
+  const covered = (access: 'read' | 'deny', filter: string): number[] =>
+    topics.flatMap((topic, index) => (decidingRule([{ access, filter }], 'read', topic, names) ? index : []))
+  assert.deepEqual(covered('deny', 'shop.users/%u/a.b'), [0, 1])
+  assert.deepEqual(covered('deny', 'shop%users/%u/a.b'), [0, 1, 2])
+  assert.deepEqual(covered('read', 'shop.users/%u/a.b'), [0])
+  assert.deepEqual(covered('read', 'shop%users/%u/a.b'), [2])
+})

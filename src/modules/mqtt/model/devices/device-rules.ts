@@ -1,4 +1,4 @@
-import { type DeviceNames, matchesFilter } from '../../../../auth/mqtt-filter.ts'
+import { type DeviceNames, matchesDenial, matchesFilter } from '../../../../auth/mqtt-filter.ts'
 import { MqError } from '../../../../base/errors.ts'
 
 export const RULE_ACCESSES = ['read', 'write', 'readwrite', 'deny'] as const
@@ -82,6 +82,11 @@ export function decidingRule(
   names?: DeviceNames,
 ): DeviceRule | undefined {
   const other = action === 'read' ? 'write' : 'read'
-  for (const rule of rules) if (rule.access !== other && matchesFilter(rule.filter, topic, names)) return rule
+  for (const rule of rules)
+    if (
+      rule.access !== other &&
+      (rule.access === 'deny' ? matchesDenial : matchesFilter)(rule.filter, topic, names)
+    )
+      return rule
   return undefined
 }

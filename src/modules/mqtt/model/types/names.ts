@@ -1,3 +1,5 @@
+import { topicOfLevel } from '../../../../protocol/model/topic-spellings.ts'
+
 /** The `QueueMessage.format` of MQTT messages: the key is the topic name, and the head has MQTT 5 properties. */
 export const SESSION_FORMAT = 2
 
@@ -31,6 +33,11 @@ export function levelEnd(name: string, at: number): number {
 
 export function firstLevelOf(name: string): string {
   return name.slice(0, levelEnd(name, 0))
+}
+
+/** Returns the stored name of the log topic that the first level of a name or filter stands for. */
+export function topicOfName(name: string): string {
+  return topicOfLevel(firstLevelOf(name))
 }
 
 export function hasMoreLevels(name: string, countMax: number): boolean {

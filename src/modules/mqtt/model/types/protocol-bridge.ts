@@ -22,6 +22,8 @@ export interface ProtocolBridge {
   onDuplicate(name: string, sender: Sender): number
   /** The parsed setting `mqttTopicMappings`. */
   mappings: readonly TopicMapping[]
+  /** Whether some MQTT clients are refused or restricted. */
+  isGuarded: () => boolean
   /** Returns the log topic that is named by the first level of an MQTT topic name or filter. */
   topicNamedBy(nameOrFilter: string): { readonly name: string } | undefined
   /** Returns the log topic that stores an MQTT publish, if any. */

@@ -15,6 +15,8 @@ export class SessionTotals {
   sent = 0
   sentBytes = 0
   wills = 0
+  /** The number of times that a message's name, or its reply address, had no exact form in another protocol. */
+  unmappedNames = 0
   /** The wall-clock time at which a limit last dropped or refused a message; 0 if none has. */
   lastLimitMs = 0
   /** The number of refused publishes and wills, by reason. `notStored` counts those that the store did not take. */
