@@ -6,6 +6,7 @@ import { SCHEMES } from '../../model/jms-message/address.ts'
 import { DEFAULT_PRIORITY, encodingOf, type JmsBody, type JmsHead } from '../../model/jms-message/content.ts'
 import type { JmsMap, JmsValue } from '../../model/jms-message/jms-value.ts'
 import type { JmsFormat } from '../../model/types/jms-format.ts'
+import { DEFAULT_FORMAT } from '../../model/types/message-format.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
@@ -84,7 +85,11 @@ export function writeConverted(
   const application = isRabbitAddress ? writeHeaders(writer, head.properties) : head.properties
   if (isRabbitAddress) writeRoute(writer, message)
   writeId(writer.end().list(D.properties), head.messageId ?? fallbackIdOf(message))
-  writeProperties(writer, { head, body }, dispatch, isRabbitAddress ? rabbitAddressOf : addressOf)
+  const addressFormat = isRabbitAddress ? rabbitAddressOf : addressOf
+  // A client without JMS ignores the annotation, and a plain name would send its reply to a queue.
+  const needsScheme = head.replyTo?.kind === 'topic' && !isRabbitAddress && message.format === DEFAULT_FORMAT
+  const replyTo = head.replyTo && (needsScheme ? `topic://${head.replyTo.name}` : addressFormat(head.replyTo))
+  writeProperties(writer, { head, body, replyTo }, dispatch, addressFormat)
   if (application.size > 0) writeEntries(writer.map(D.applicationProperties), application).end()
   return writeBody(writer, isRabbitAddress && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
 }
@@ -172,7 +177,7 @@ function writeChangedProperties(
 /** Writes the properties section's fields after `message-id`. */
 function writeProperties(
   writer: Writer,
-  { body, head }: { head: JmsHead; body: JmsBody },
+  { body, head, replyTo }: { head: JmsHead; body: JmsBody; replyTo: string | undefined },
   { destination, expiresMs }: DeliveryInfo,
   format: typeof addressOf,
 ): void {
@@ -180,7 +185,7 @@ function writeProperties(
   if (head.userId) writer.binary(Buffer.from(head.userId))
   else writer.null()
   writer.text(format(destination))
-  writer.text(head.type).text(head.replyTo && format(head.replyTo))
+  writer.text(head.type).text(replyTo)
   writeId(writer, head.correlationId)
     .symbol(asSymbol(contentType))
     .symbol(asSymbol(encodingOf(head, body)))

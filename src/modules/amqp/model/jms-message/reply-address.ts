@@ -1,8 +1,8 @@
 // Converts a JMS reply destination to and from AMQP 0-9-1 `reply-to`: a queue name, or Spring AMQP's `EXCHANGE/KEY`.
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { TOPIC_EXCHANGE } from '../types/definitions.ts'
 import { type Destination, destinationAt, exchangeOf, keyOf } from './destination.ts'
 
+const TOPIC_EXCHANGE = exchangeOf({ kind: 'topic', name: '' })
 const TOPIC_PREFIX = `${TOPIC_EXCHANGE}/`
 
 export function replyAddressOf(destination: Destination): string {

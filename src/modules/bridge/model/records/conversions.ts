@@ -10,11 +10,16 @@ import { NO_FIELDS, textOf } from '../../../amqp/model/types/table.ts'
 import { type Origin, routingKeyOfName, validNameOf } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import type { Qos } from '../../../mqtt/model/types/options.ts'
-import type { TopicAccess } from '../topics/topic-access.ts'
+import type { BridgeParts } from '../types/bridge-parts.ts'
+
+interface Converter {
+  readonly parts: BridgeParts
+  reportUnmapped(name: string, effect: string): undefined
+}
 
 /** Converts an MQTT message to an AMQP message for `amq.topic`. */
 export function toExchangeMessage(
-  access: TopicAccess,
+  access: Converter,
   source: QueueMessage,
   key: string,
   qos: Qos,
@@ -43,7 +48,7 @@ export function toExchangeMessage(
  * @param isRecord whether a producer has written it to a topic, so that its reply address is an MQTT name already
  */
 export function toMqttMessage(
-  access: TopicAccess,
+  access: Converter,
   source: QueueMessage,
   name: string,
   origin: Origin,
