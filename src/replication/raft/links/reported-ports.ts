@@ -57,7 +57,7 @@ export function readPorts(report: JsonFields): ReportedPorts {
 }
 
 export function clientJson({ local, protocol, remote, tls }: RelayedClient): object {
-  return protocol === 'grpc' ? { local, remote, isGrpc: true, tls } : { local, remote, protocol, tls }
+  return { local, remote, ...(protocol === 'grpc' ? { isGrpc: true } : { protocol }), ...(tls && { tls }) }
 }
 
 /** @throws MqError badBody if the fields are malformed */
