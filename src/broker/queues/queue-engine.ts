@@ -10,7 +10,13 @@ import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerFeature, Takeover } from '../tables/lifecycle/broker-feature.ts'
 import { QueueCursor } from './delivery/queue-cursor.ts'
-import { type BrowsedMessage, type BrowseRequest, browse, statusOf } from './delivery/queue-reports.ts'
+import {
+  type BrowsedMessage,
+  type BrowseRequest,
+  browse,
+  nextReadyId,
+  statusOf,
+} from './delivery/queue-reports.ts'
 import { type EngineParts, EngineRun } from './engine-run.ts'
 import type { CheckpointOffsets } from './journal/entry-head.ts'
 import { JournalReplay } from './journal/journal-replay.ts'
@@ -248,6 +254,16 @@ export class QueueEngine implements BrokerFeature {
   /** Removes the ready messages. @returns their number */
   purge(queue: Queue): number {
     return queue.isDeleted ? 0 : this.#requireRun().dispatchers.purge(queue)
+  }
+
+  /** The lowest id of a ready message from `from` on, or `NO_ID`. Only ids below `readableEnd` can be read. */
+  nextReadyId(queue: Queue, from: number): number {
+    return nextReadyId(queue, this.#run?.dispatchers.find(queue), from)
+  }
+
+  /** Removes a message from any place in a queue, if it is ready. The others keep their order and flags. */
+  removeReady(queue: Queue, message: Pick<QueueMessage, 'bodyBytes' | 'id'>): void {
+    if (!queue.isDeleted) this.#requireRun().dispatchers.removeReady(queue, message)
   }
 
   /** Restarts a queue's idle time, so that it is not deleted as unused (`QueueRules.unusedMsMax`). */

@@ -97,6 +97,12 @@ export class Cursor<List extends IdList = IdList> {
     this.readyCount++
   }
 
+  /** Called when a ready message after the first one has left the list. */
+  removed(): void {
+    this.#prefetchedAt = this.#prefetchedRanges.length
+    this.readyCount--
+  }
+
   /** Called when all ready messages have left the list. */
   purged(): void {
     this.#released = []

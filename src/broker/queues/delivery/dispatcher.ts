@@ -181,6 +181,14 @@ export class Dispatcher {
     if (lease.group) this.#selection?.groups.settled(lease.group)
   }
 
+  removeReady({ bodyBytes, id }: Pick<QueueMessage, 'bodyBytes' | 'id'>): void {
+    const { edits } = this.#parts
+    const cursor = this.cursors.find((each) => each.isReady(id))
+    if (!cursor) return
+    edits.remove(this.queue, cursor.list, id, bodyBytes)
+    if (cursor.extract(id, bodyBytes)) edits.write(cursor.list)
+  }
+
   /** Removes the ready messages. @returns their number */
   purge(): number {
     const { edits } = this.#parts

@@ -107,6 +107,11 @@ export class Dispatchers {
     return this.#open(queue).purge()
   }
 
+  removeReady(queue: Queue, message: Pick<QueueMessage, 'bodyBytes' | 'id'>): void {
+    this.#parts.readyQueues.wake(queue)
+    this.#open(queue).removeReady(message)
+  }
+
   /** The queues deliver nothing until the returned function is called. */
   pause(queues: Iterable<Queue>): () => void {
     const paused = [...queues].flatMap((queue) => this.#all.get(queue) ?? [])

@@ -140,6 +140,23 @@ export class QueueCursor {
     this.readyBytes = --this.readyCount === 0 ? 0 : Math.max(this.readyBytes - bytes, 0)
   }
 
+  /**
+   * Takes any ready message. Those before it do not count as delivered.
+   * @returns whether the list must drop the id at once, because the cursor would find it there again
+   */
+  extract(id: number, bytes: number): boolean {
+    if (id <= this.#unseen.head) {
+      this.acquire(id, bytes)
+      return false
+    }
+    if (id < this.list.mark && this.#markedCount > 0) this.#markedCount--
+    this.#unseen.removed()
+    this.#lookahead = undefined
+    this.readyCount--
+    this.readyBytes = Math.max(this.readyBytes - bytes, 0)
+    return true
+  }
+
   /** Moves past a message but leaves it ready, so that consumers reach the next one. @param id as for `acquire` */
   skip(id: number): void {
     if (id < this.position) return

@@ -46,6 +46,14 @@ export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): Queu
   }
 }
 
+/** The lowest id of a ready message from `from` on, or `NO_ID`. */
+export function nextReadyId(queue: Queue, dispatcher: Dispatcher | undefined, from: number): number {
+  let next = NO_ID
+  for (const list of queue.lists())
+    next = Math.min(next, dispatcher?.cursorOf(list).nextFrom(from) ?? list.rangesFrom(from, 1)[0] ?? NO_ID)
+  return next
+}
+
 /** Reads the ready messages of a queue's cursors, and changes nothing. */
 export async function browse(
   cursors: readonly QueueCursor[],

@@ -1,9 +1,11 @@
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
+import { Unpacker } from '../model/packing.ts'
 import { QueueMessage } from '../model/queue-message.ts'
 import { unpackMessage } from './message-record.ts'
 import { RecordWindow } from './record-window.ts'
 import { readBody } from './shared-bodies.ts'
+import { listedTargets } from './targets.ts'
 
 /** Reads stored messages by their ids. */
 export class MessageLookup extends RecordWindow {
@@ -27,6 +29,23 @@ export class MessageLookup extends RecordWindow {
     const sharedAt = unpackMessage(this.record, message, queueId)
     message.id = id
     return sharedAt < 0 || readBody(this.#store, message, sharedAt) ? message : 'lost'
+  }
+
+  /**
+   * Returns the first id in a range whose message was added to a queue, even if it has left the queue since; else `end`.
+   * @throws as `load`
+   */
+  async firstSentTo(queueId: number, from: number, end: number): Promise<number> {
+    this.forget()
+    for (let id = from; id < end; id++) {
+      let result = this.find(id)
+      for (; result === 'cold'; result = this.find(id)) await this.load()
+      if (result === 'missing') continue
+      const { bodyAt, bodyEnd, buffer } = this.record
+      for (const target of listedTargets(new Unpacker(buffer, bodyAt, bodyEnd)))
+        if (target.queueId === queueId) return id
+    }
+    return end
   }
 
   /** Loads a message and returns a copy with its own memory; undefined if the message is lost. */

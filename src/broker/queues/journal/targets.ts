@@ -1,6 +1,6 @@
 // The target queues of a message, encoded with `Packer`. A reader skips both lists, so fan-out costs it nothing.
 //
-//     length, (queue id, level)*                        only for `salvage`
+//     length, (queue id, level)*                        for `salvage` and tails
 //     data, length, (queue id:uint48, data:uint32)*     the usual `queueData`, and the others by ascending id
 import { clearList } from '../../../base/clear-list.ts'
 import { firstIndex } from '../../../base/first-index.ts'
