@@ -18,6 +18,8 @@ export interface Option<Value> {
   readonly parse: (name: string, text: string) => Value
   /** The separator that joins the values of a repeated flag. Default: differing values are refused. */
   readonly joiner?: string
+  /** Whether the value can name a resource of a module, such as `Queue:jobs`, which is then not translated. */
+  readonly takesResources?: boolean
 }
 
 export type OptionTable = Readonly<Record<string, Option<unknown>>>

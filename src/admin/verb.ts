@@ -14,6 +14,7 @@ import type { InputOf, OptionTable } from './option.ts'
 import type { RabbitmqLinks, UrlImport } from './rabbitmq-links.ts'
 import type { Machine } from './reports/capacity/machine.ts'
 import type { Problem } from './reports/problem.ts'
+import type { ResourceType } from './resource-name.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
 import type { ApiSpec, McpToolSpec } from './verb-specs.ts'
 
@@ -172,6 +173,10 @@ export interface ModuleTools {
   fileParts?(): Promise<ModuleParts>
   /** Names the module's messages on a master, which `import` cannot copy. */
   uncopiedMessages?(cluster: Cluster, broker: BrokerAddress): Promise<{ name: string; reason: string }[]>
+  /** Loads what `tail`, `message send` and the `dlq` commands do for the module's resources. */
+  readonly variants?: { readonly [Type in ResourceType]?: () => Promise<VerbVariants> }
+  /** Adds the module's queues to `dlq summary`. Called for each master. */
+  deadLetterQueues?(cluster: Cluster, broker: BrokerAddress): Promise<readonly DeadLetterQueue[]>
   /** Runs `import` for a source that is a URL. At most one module has this. */
   importFromUrl?(context: VerbContext, input: UrlImport): Promise<Output>
 }
@@ -190,6 +195,23 @@ export interface ModuleParts<Key extends string = string> {
     input: BrokerChoice & ApplyRules,
     parts: Readonly<Record<Key, YamlValue>>,
   ): Promise<ModuleChange[]>
+}
+
+/** What a command for topics or groups does for a resource of a module, such as `Queue:jobs`. */
+export interface Variant {
+  /** The options that apply. The others are refused. */
+  readonly takes: readonly string[]
+  /** @param name the resource's name without its prefix */
+  run(context: VerbContext, name: string, input: Readonly<Record<string, unknown>>): Promise<Output>
+}
+
+/** The variants for one type of resource, by the words of their commands. */
+export type VerbVariants = Readonly<Record<string, Variant>>
+
+export interface DeadLetterQueue {
+  readonly vhost: string
+  readonly queue: string
+  readonly deadLetters: number
 }
 
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */

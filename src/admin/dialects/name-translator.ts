@@ -3,6 +3,7 @@ import { shellWord } from '../../base/written/shell-word.ts'
 import type { Dialect, NameKind } from '../../protocol/model/dialect.ts'
 import { DLQ_TOPIC_PREFIX, dlqTopicOf, isDlqTopic } from '../../protocol/model/names.ts'
 import type { OptionTable } from '../option.ts'
+import { resourceOf } from '../resource-name.ts'
 import type { Dialects } from './dialects.ts'
 
 const KINDS_BY_FORM: Readonly<Record<string, NameKind>> = { '<topic>': 'topic', '<group>': 'group' }
@@ -54,7 +55,7 @@ export class NameTranslator {
       if (typeof typed[kind] === 'string') this.#dialects.subject[kind] = this.#aliasOf(kind, typed[kind])
     for (const [option, name] of Object.entries(typed)) {
       const kind = KINDS_BY_FORM[options[option]?.form ?? '']
-      if (!kind || typeof name !== 'string') continue
+      if (!kind || typeof name !== 'string' || (options[option]?.takesResources && resourceOf(name))) continue
       if (this.dialectOf(kind, name)) await this.loadDialects()
       input[option] = this.stored(kind, name)
     }

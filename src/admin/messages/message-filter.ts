@@ -57,7 +57,7 @@ export function filterOf(dialects: Dialects, input: InputOf<typeof filterOptions
     (grep === undefined || contains(dialects, message, grep))
 }
 
-function contains(dialects: Dialects, message: MessageExt, text: string): boolean {
+export function contains(dialects: Dialects, message: MessageExt, text: string): boolean {
   const content = dialects.contentOf(storedMessageOf(message))
   if (!content)
     return message.properties.get(PropertyName.KEYS)?.includes(text) || bodyOf(message).includes(text)

@@ -1,8 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { reasonOf } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
-import { allowMissingTopic } from '../cluster/cluster.ts'
+import { allowMissingTopic, type BrokerAddress } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
@@ -26,9 +27,14 @@ import {
   targetTopicOf,
 } from '../messages/resend/redriven-copies.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
-import { flag, integer, oneOf, optionalInteger, required, text, timeOption } from '../option.ts'
+import { flag, type InputOf, integer, oneOf, optionalInteger, required, text, timeOption } from '../option.ts'
 import { countText } from '../output/rows.ts'
-import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { groupSummaries } from '../reports/group-summaries.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
+import { resourceOf } from '../resource-name.ts'
+import { vhostOption, withVariants } from '../variants.ts'
+import { done, type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { requestPurge } from './purge-verb.ts'
 
 const COUNT_RANGE = { min: 1, max: 1_000_000_000 }
 
@@ -41,10 +47,14 @@ const BATCHED_BODY_BYTES_MAX = 1024 * 1024
 const RATE_RANGE = { min: 1, max: 1_000_000 }
 
 const deadLetterOptions = {
-  group: required('group', 'name of the group'),
+  group: required('group', 'name of the group; or of a queue, such as Queue:ActiveMQ.DLQ'),
+  vhost: vhostOption,
   from: timeOption('only messages that became dead letters at or after this time'),
   to: timeOption('only messages that became dead letters before this time'),
-  key: text('key', 'only messages with this key'),
+  key: text('key', 'only messages with this key, or routing key'),
+  grep: text('text', 'only messages whose body, keys or reason contain this'),
+  cause: text('cause', 'only messages with this cause, such as rejected'),
+  origin: text('name', 'only messages from this topic, or that died in this queue'),
   id: text('id', 'only this message, by its unique id or by its offset id here or in its first topic'),
 }
 
@@ -53,7 +63,7 @@ function deadLetterRow(message: MessageExt, row: Row): Row {
 }
 
 const listVerb = verb('dlq', 'list', {
-  about: 'list the dead letters of a group',
+  about: 'list the dead letters of a group or in a queue',
   empty: ({ group }) => `Group ${group} has no dead letters that match.`,
   options: {
     ...deadLetterOptions,
@@ -108,7 +118,7 @@ const listVerb = verb('dlq', 'list', {
 })
 
 const redriveVerb = verb('dlq', 'redrive', {
-  about: 'send dead letters again. Those that were already sent are skipped',
+  about: 'send dead letters again: to their group, or to the queue where each died',
   options: {
     ...deadLetterOptions,
     target: oneOf(
@@ -151,7 +161,87 @@ const redriveVerb = verb('dlq', 'redrive', {
   },
 })
 
-export const dlqVerbs: readonly Verb[] = [listVerb, redriveVerb]
+const deleteVerb: Verb = withVariants(
+  verb('dlq', 'delete', {
+    about: 'delete dead letters: selected ones of a queue, or all of a group',
+    options: {
+      ...deadLetterOptions,
+      max: optionalInteger(COUNT_RANGE, 'maximum number of dead letters to delete'),
+      dryRun: flag('only count them'),
+    },
+    positional: ['group'],
+    destroys: ({ dryRun, group }) => (dryRun ? undefined : (resourceOf(group)?.name ?? group)),
+    effect: ({ group }) => `This deletes the selected dead letters of ${group}.`,
+    async question(context, input) {
+      const preview = await deleteVerb.run(context, { ...input, dryRun: true })
+      return preview.kind === 'done' ? String(preview.text) : ''
+    },
+    api: { changes: true, record: 'DeletedLetters' },
+    mcp: { about: 'Deletes selected dead letters of a queue, or all of a group. This cannot be undone.' },
+    async run(context, { dryRun, group, ...selection }) {
+      if (Object.values(selection).some((value) => value !== undefined))
+        throw new ClientError(
+          'invalidParameter',
+          'The dead letters of a group are in a log, so they can only be deleted all at once. Remove the selection.',
+        )
+      const code = dryRun ? RequestCode.TERN_PREVIEW_PURGE : RequestCode.TERN_PURGE_TOPIC
+      const messages = (await requestPurge(context, code, dlqTopicOf(group)).catch(allowMissingTopic)) ?? 0
+      if (messages === 0) await assertGroupExists(context.cluster, group, {})
+      const action = dryRun ? 'This deletes' : 'Deleted'
+      return done(`${action} ${countText(messages, 'dead letter')} of group ${group}.`, { messages })
+    },
+  }),
+)
+
+const summaryVerb = verb('dlq', 'summary', {
+  about: 'list the groups and queues that have dead letters',
+  empty: 'No dead letters were found.',
+  options: {},
+  api: { changes: false, rows: 'DeadLetterSource' },
+  mcp: {
+    about:
+      'Where dead letters are, in all protocols. Pass a group, or Queue: and a queue with its vhost, to dlq_list.',
+    paging: 'skip',
+  },
+  async run(context) {
+    let rows: Row[] = (await groupSummaries(new ReportingCluster(context), {}, 'ages'))
+      .filter(({ deadLetters }) => deadLetters !== 0)
+      .map(({ deadLetters, deadLettersOpen, group }) => ({ group, deadLetters, deadLettersOpen }))
+    for (const broker of await context.cluster.masters())
+      rows = rows.concat(await queueRowsOf(context, broker))
+    rows.sort((one, other) => Number(other.deadLettersOpen ?? 0) - Number(one.deadLettersOpen ?? 0))
+    return {
+      ...table(rows, ['group', 'queueName', 'vhost', 'deadLetters', 'deadLettersOpen']),
+      shown: { queueName: { heading: 'queue' }, deadLettersOpen: { heading: 'not redriven' } },
+    }
+  },
+})
+
+export const dlqVerbs: readonly Verb[] = [
+  summaryVerb,
+  withVariants(listVerb),
+  withVariants(redriveVerb),
+  deleteVerb,
+]
+
+async function queueRowsOf(context: VerbContext, broker: BrokerAddress): Promise<Row[]> {
+  const modules = await context.modules()
+  try {
+    const found = await Promise.all(
+      modules.map((each) => each.deadLetterQueues?.(context.cluster, broker) ?? []),
+    )
+    return found.flat().map(({ deadLetters, queue, vhost }) => ({
+      queueName: queue,
+      vhost,
+      deadLetters,
+      deadLettersOpen: deadLetters,
+    }))
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    context.warn(`the queues of ${broker.brokerName} are missing: ${error.message}`)
+    return []
+  }
+}
 
 /** Yields the selected dead letters in small batches. */
 async function* deadLetterBatches(
@@ -245,16 +335,10 @@ async function dryRun(
 }
 
 function deadLetterFilterOf(
-  { clock }: VerbContext,
-  input: {
-    readonly group: string
-    readonly from: string | undefined
-    readonly to: string | undefined
-    readonly key: string | undefined
-    readonly id: string | undefined
-    readonly max: number
-  },
+  { clock, spelling }: VerbContext,
+  input: InputOf<typeof deadLetterOptions> & { readonly max: number },
 ): DeadLetterFilter {
-  const { group, key, id, max } = input
-  return { group, key, id, max, ...windowOf(input, clock.nowMs()) }
+  const { cause, grep, group, key, id, max } = input
+  const origin = input.origin && spelling.stored('topic', input.origin)
+  return { group, key, id, max, cause, grep, origin, ...windowOf(input, clock.nowMs()) }
 }

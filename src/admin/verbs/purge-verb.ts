@@ -38,7 +38,7 @@ function purgeEffectText({ topic }: { readonly topic: string }): string {
  * Sends a purge or preview request to each master of a topic.
  * @returns the number of offsets, which after compaction can exceed that of records
  */
-async function requestPurge({ cluster }: VerbContext, code: number, topic: string): Promise<number> {
+export async function requestPurge({ cluster }: VerbContext, code: number, topic: string): Promise<number> {
   let count = 0
   for (const { address } of await cluster.mastersOf(topic))
     count += Number((await cluster.broker(address, code, { topic })).extFields[DELETED_COUNT])

@@ -24,10 +24,11 @@ import {
   timeMs,
   timeOption,
 } from '../option.ts'
+import { vhostOption, withVariants } from '../variants.ts'
 import { type Output, record, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const options = {
-  topic: required('topic', 'name of the topic'),
+  topic: required('topic', 'name of the topic; or Queue:jobs, or Mqtt:home/lamp'),
   body: text('text', 'body of the message, unless there is --file'),
   tag: text('tag', 'tag that consumers can filter by'),
   keys: listOption(' ', 'keys', 'keys to find the message by, separated by spaces'),
@@ -45,12 +46,12 @@ const options = {
   fromLine: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'begin at this line of the file'),
   rate: optionalInteger({ min: 1, max: 1_000_000 }, 'messages of the file per second'),
   dryRun: flag('only check the file'),
+  vhost: vhostOption,
 }
 
 type Input = InputOf<typeof options>
 
-/** The command `ternmq message send`. */
-export const sendVerb: Verb = verb('message', 'send', {
+const toTopic = verb('message', 'send', {
   about: 'send a message, or the messages of a file: lines, NDJSON or CSV',
   options,
   positional: ['topic', 'body'],
@@ -100,6 +101,9 @@ export const sendVerb: Verb = verb('message', 'send', {
       : sendFile(context, order, await destinationOf(context, input), rate)
   },
 })
+
+/** The command `ternmq message send`. */
+export const sendVerb: Verb = withVariants(toTopic)
 
 async function sendOne(context: VerbContext, input: Input, body: string): Promise<Output> {
   const message = { ...commonMessageFields(context, input), body }

@@ -18,6 +18,7 @@ import { lineOf, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, optionalInteger, required, text, timeMs, timeOption } from '../option.ts'
 import { topicEndsAt } from '../topics/topic-ends.ts'
+import { vhostOption, withVariants } from '../variants.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { systemTopics } from './selection.ts'
 
@@ -29,9 +30,10 @@ const CONCURRENT_READERS = 32
 const COUNT_RANGE = { min: 1, max: Number.MAX_SAFE_INTEGER }
 
 const tailVerb = verb('', 'tail', {
-  about: 'print messages of a topic as they arrive, without a group',
+  about: 'print the messages of a topic, queue or MQTT filter as they arrive, and consume none',
   options: {
-    topic: required('topic', 'name of the topic'),
+    topic: required('topic', 'name of the topic; or Queue:jobs, or Mqtt:home/#'),
+    vhost: vhostOption,
     ...filterOptions,
     from: timeOption('start with messages stored at this time (default: new messages only)'),
     broker: text('broker', 'only this broker'),
@@ -108,7 +110,7 @@ const topVerb = verb('', 'top', {
   },
 })
 
-export const watchVerbs: readonly Verb[] = [tailVerb, topVerb]
+export const watchVerbs: readonly Verb[] = [withVariants(tailVerb), topVerb]
 
 /** Returns a function that warns once about each open Kafka transaction that blocks a reader. */
 function blockedQueueWatcher(context: VerbContext, readers: readonly QueueReader[]): () => Promise<void> {

@@ -33,6 +33,7 @@ const protocol = text('remoting, grpc or kafka')
 const subscribed = text('topics with their filters, such as orders(*)')
 const delayKind = text('level or timer')
 const notes = text('hints for people, joined by semicolons')
+const origins = text('for a queue: the queues where they died, with their numbers')
 const dropped = objectOf({
   delayed: count("of a deletion's preview: timers and messages with a delay level"),
   half: count('open and parked transactions'),
@@ -105,6 +106,8 @@ const messageShapes = {
     flag: count('set by the producer'),
     reconsumeTimes: count('deliveries that have failed'),
     retries: count('reconsumeTimes, unless it is 0'),
+    exchange: text('of a message in a queue. For a dead letter: the one before its death'),
+    routingKey: text('as for exchange'),
   }),
   BrowsedMessage: objectOf({ cursor: text('in the last row, if there is a next page') }, 'Message'),
   Page: objectOf({ cursor: text('continues with the next page'), scanned: count('messages that were read') }),
@@ -134,8 +137,11 @@ const messageShapes = {
   }),
   DeadLetter: objectOf(
     {
-      origin: text('the topic that it was first sent to'),
-      cause: text('exhausted, rejected, unacknowledged, ordered, tooLarge, denied or unknown'),
+      origin: text('the topic that it was first sent to, or the queue where it died'),
+      cause: text(
+        'exhausted, rejected, unacknowledged, ordered, tooLarge, denied or unknown. In a queue also expired, maxlen or delivery_limit',
+      ),
+      deaths: count('in a queue: how often it has died at its origin for this cause'),
       reason: text('the error of its consumer, if that has given one'),
       isRedriven: booleanField('whether it was sent again'),
       error: text('of a redrive: why it could not be sent'),
@@ -148,6 +154,15 @@ const messageShapes = {
     redriven: count('sent by this call'),
     skipped: count('sent by an earlier call'),
     failed: count(),
+    origins,
+  }),
+  DeletedLetters: objectOf({ messages: count('deleted, or selected by a preview'), origins }),
+  DeadLetterSource: objectOf({
+    display,
+    group: text('left out for a queue'),
+    ...undescribedFields(text, 'queueName', 'vhost'),
+    deadLetters: count(),
+    deadLettersOpen: count('dead letters that were not redriven'),
   }),
   Delay: objectOf({
     display,

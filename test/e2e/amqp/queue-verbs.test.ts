@@ -244,14 +244,18 @@ describe('the commands for queues', () => {
       TERN_DELETE_VHOST TERN_GET_EXCHANGE TERN_GET_QUEUE TERN_GET_QUEUE_TREND
       TERN_LIST_BINDINGS TERN_LIST_EXCHANGES
       TERN_LIST_QUEUES TERN_LIST_QUEUE_CONSUMERS TERN_LIST_VHOSTS TERN_LOCATE_VHOST TERN_MOVE_QUEUE
-      TERN_PUBLISH TERN_PURGE_QUEUE TERN_REPORT_QUEUES`.split(/\s+/)
-    assert.deepEqual(Object.keys(amqpCalls).sort(), names)
+      TERN_PUBLISH TERN_PURGE_QUEUE TERN_REPORT_QUEUES TERN_SCAN_QUEUE TERN_TRANSFER_QUEUE
+      TERN_COUNT_DEAD_LETTERS TERN_DELETE_DEAD_LETTERS TERN_PREVIEW_DEAD_LETTERS TERN_REDRIVE_DEAD_LETTERS`.split(
+      /\s+/,
+    )
+    assert.deepEqual(Object.keys(amqpCalls).sort(), names.sort())
     for (const name of names as (keyof typeof amqpCalls)[]) {
       const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
         code: amqpCalls[name].code,
         extFields: { vhost: '/' },
       })
       if (name === 'TERN_LOCATE_VHOST') assert.equal(String((await response).body), '{}')
+      else if (name === 'TERN_COUNT_DEAD_LETTERS') assert.equal(String((await response).body), '{"items":[]}')
       else if (name === 'TERN_LIST_VHOSTS')
         assert.equal(String((await response).body), '{"items":[],"total":0}')
       else await assert.rejects(response, { code: 'noPermission' }, name)

@@ -139,6 +139,30 @@ describe('a redrive to the group', () => {
     )
   })
 
+  it('has dead letters that can be searched, and deleted all at once', async (t) => {
+    const { cli, client, connect } = await setUp(t)
+    const { grpc, receive } = await connect()
+    for (let count = 0; count < 2; count++) {
+      const [message] = await receive()
+      await grpc.ask('ForwardMessageToDeadLetterQueue', { group, topic, ...message?.systemProperties })
+    }
+    await untilTopic(client, '%DLQ%billing')
+    const found = async (...search: string[]): Promise<string> =>
+      (await cli.json<{ body: string }[]>('dlq', 'list', 'billing', ...search))
+        .map(({ body }) => body)
+        .join('')
+    assert.equal(await found('--origin', 'orders', '--grep', 'b'), 'b')
+    assert.deepEqual([await found('--origin', 'other'), await found('--cause', 'denied')], ['', ''])
+    assert.deepEqual(await cli.json('dlq', 'summary'), [
+      { group: 'billing', deadLetters: 2, deadLettersOpen: 2 },
+    ])
+    assert.match((await cli.run('dlq', 'delete', 'billing', '--grep', 'b', '--yes')).error, /all at once/)
+    assert.match((await cli.run('dlq', 'delete', 'billing', '--dry-run')).out, /This deletes 2 dead letters/)
+    assert.equal(await found(), 'ab')
+    await cli.json('dlq', 'delete', 'billing', '--yes')
+    assert.deepEqual([await found(), await cli.json('dlq', 'summary')], ['', []])
+  })
+
   it('stays out of the retry topics for topics that the group has not read', async (t) => {
     const { cli, client, redrive, system } = await setUp(t)
     for (const name of ['payments', '%DLQ%billing', '%RETRY%billing', '%RETRY%billing_payments'])

@@ -1,6 +1,7 @@
 import { messageOf } from '../../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../../client/client-error.ts'
 import type { PartitionLocation } from '../../../protocol/catalogue/partition-map.ts'
+import { reasonOf } from '../../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { dlqTopicOf } from '../../../protocol/model/names.ts'
@@ -13,7 +14,8 @@ import { hasKey, storedMessageOf } from '../../dialects/message-content.ts'
 import type { Partitioning, QueueRange } from '../../dialects/partitioning.ts'
 import { type QueueReader, readersIfTopicExists } from '../../groups/queue-reader.ts'
 import type { VerbContext } from '../../verb.ts'
-import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
+import { contains } from '../message-filter.ts'
+import { originTopicOf, RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
 import { idOf, offsetIdsOf, resend, StepRateLimiter } from './resend.ts'
 
 /** Dead letters requested per pull. Brokers return fewer if the messages are large. */
@@ -31,6 +33,11 @@ export interface DeadLetterFilter {
   readonly key: string | undefined
   /** The unique id, or the offset id in the original topic or in the dead-letter topic. */
   readonly id: string | undefined
+  /** A text in the body, the keys or the reason. */
+  readonly grep?: string | undefined
+  readonly cause?: string | undefined
+  /** The topic that the message was first sent to. */
+  readonly origin?: string | undefined
   readonly max: number
 }
 
@@ -364,11 +371,15 @@ async function* pullBatches(
 export function isSelected(
   { dialects }: VerbContext,
   message: MessageExt,
-  { fromMs = 0, toMs = Number.POSITIVE_INFINITY, key, id }: DeadLetterFilter,
+  { fromMs = 0, toMs = Number.POSITIVE_INFINITY, key, id, grep, cause, origin }: DeadLetterFilter,
 ): boolean {
   const { properties, storeTimestamp } = message
   if (storeTimestamp < fromMs || storeTimestamp >= toMs) return false
   if (key !== undefined && !hasKey(dialects, message, key)) return false
+  const death = reasonOf(properties)
+  if ((cause ?? death.cause) !== death.cause || (origin !== undefined && origin !== originTopicOf(message)))
+    return false
+  if (grep !== undefined && !death.reason?.includes(grep) && !contains(dialects, message, grep)) return false
   const ids = [
     properties.get(PropertyName.UNIQ_KEY),
     properties.get(PropertyName.ORIGIN_MESSAGE_ID),

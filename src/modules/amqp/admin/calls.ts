@@ -5,6 +5,7 @@ import { asChange, asQuery } from '../../../auth/requests/declaration.ts'
 import { anyUser, onCluster } from '../../../auth/requests/rights.ts'
 
 const QUERY = asQuery(anyUser, { audit: 'lookups' })
+const READ = asQuery(anyUser, { audit: 'reads', atSlave: 'change' })
 const CHANGE = asChange(anyUser)
 
 /** The admin requests for virtual hosts (docs/protocol/requests.md#virtual-hosts). */
@@ -21,7 +22,13 @@ export const amqpCalls = adminCalls({
   TERN_DELETE_QUEUE: [31_107, { ...CHANGE, deletedField: 'messages' }],
   TERN_PURGE_QUEUE: [31_108, { ...CHANGE, deletedField: 'messages' }],
   TERN_MOVE_QUEUE: [31_120, CHANGE],
-  TERN_BROWSE_QUEUE: [31_109, asQuery(anyUser, { audit: 'reads', atSlave: 'change' })],
+  TERN_TRANSFER_QUEUE: [31_124, CHANGE],
+  TERN_BROWSE_QUEUE: [31_109, READ],
+  TERN_SCAN_QUEUE: [31_125, READ],
+  TERN_COUNT_DEAD_LETTERS: [31_126, QUERY],
+  TERN_PREVIEW_DEAD_LETTERS: [31_127, READ],
+  TERN_REDRIVE_DEAD_LETTERS: [31_128, CHANGE],
+  TERN_DELETE_DEAD_LETTERS: [31_129, { ...CHANGE, deletedField: 'messages' }],
   TERN_PUBLISH: [31_110, asChange(anyUser, { hasLargeBody: true })],
   TERN_LIST_EXCHANGES: [31_111, QUERY],
   TERN_GET_EXCHANGE: [31_112, QUERY],

@@ -84,6 +84,7 @@ export const vhostShapes = {
     ...messageContent,
     decodedBody: ref('Decoded'),
   }),
+  MovedMessages: objectOf({ moved: count(), left: count('messages that the queue still has') }),
   PublishedMessage: objectOf(undescribedFields(text, 'exchange', 'routingKey')),
   Exchange: objectOf({ ...definitionFields, exchange: text(), isInternal: booleanField() }),
   Binding: objectOf({

@@ -3,7 +3,7 @@ import type { Report } from '../../../admin/doctor/report.ts'
 import { countText } from '../../../admin/output/rows.ts'
 import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
-import type { ModuleTools } from '../../../admin/verb.ts'
+import type { DeadLetterQueue, ModuleTools } from '../../../admin/verb.ts'
 import type { QueueReport } from '../model/types/vhost-reports.ts'
 import { amqpCalls } from './calls.ts'
 import { queueProblems } from './queue-problems.ts'
@@ -30,6 +30,10 @@ export const amqpTools: ModuleTools = {
       ? [{ name: `in queues (${ready + unacked} on ${broker.brokerName})`, reason }]
       : []
   },
+  variants: { Queue: async () => (await import('./commands/queue-variants.ts')).queueVariants },
+  deadLetterQueues: async (cluster, broker) =>
+    (await masterReportOf<{ items: DeadLetterQueue[] }>(cluster, broker, amqpCalls.TERN_COUNT_DEAD_LETTERS))
+      ?.items ?? [],
   importFromUrl: async (context, input) =>
     (await import('./rabbitmq/rabbitmq-import.ts')).importRabbitmq(context, input),
 }

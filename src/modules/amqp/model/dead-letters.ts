@@ -86,7 +86,7 @@ function returnsToSubscription(host: VirtualHost, from: Queue, to: Queue, route:
   return deathsOf(route.headers).some(({ queue }) => queue === to.name)
 }
 
-function deathsOf({ 'x-death': deaths }: Table): Table[] {
+export function deathsOf({ 'x-death': deaths }: Table): Table[] {
   return isList(deaths) ? deaths.filter(isTable) : []
 }
 

@@ -8,6 +8,8 @@ import type { VirtualHost } from './virtual-host.ts'
 
 const PERSISTENT = 2
 
+export const CAUSE_HEADER = 'dlqDeliveryFailureCause'
+
 const CAUSES: Readonly<Record<DeadLetterReason, string>> = {
   rejected: 'a consumer has rejected the message',
   expired: 'the message has expired',
@@ -59,7 +61,7 @@ export function originHeadersOf(
   // Name the queue, not its virtual topic, so that a resent dead letter does not reach the other queues again.
   const address = host.queues.rulesOf(queue).jms.isSubscription ? message.key : queue.name
   return Object.fromEntries([
-    ['dlqDeliveryFailureCause', cause ?? CAUSES[reason]],
+    [CAUSE_HEADER, cause ?? CAUSES[reason]],
     [ORIGINAL_ADDRESS, address],
     [ORIGINAL_QUEUE, queue.name],
   ])

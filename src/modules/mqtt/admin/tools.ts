@@ -19,6 +19,7 @@ export const mqttTools: ModuleTools = {
       'MQTT sessions and retained messages are not copied. To keep them, move the whole store with ternmq backup.'
     return sessions + retained > 0 ? [{ name, reason }] : []
   },
+  variants: { Mqtt: async () => (await import('./commands/topic-variants.ts')).topicVariants },
 }
 
 /** The doctor's MQTT check. Dropped messages are only a warning, because one offline device can cause them. */

@@ -1,34 +1,43 @@
-import type { InputOf } from '../../../../admin/option.ts'
+import { type InputOf, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { countText } from '../../../../admin/output/rows.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
+import { ClientError } from '../../../../client/client-error.ts'
 import { amqpCalls } from '../calls.ts'
-import { askHosts, hostsAddress, type vhostOptions } from './vhost-calls.ts'
+import { inBatches } from './batches.ts'
+import { vhostOptions } from './vhost-calls.ts'
 
-type MoveInput = InputOf<typeof vhostOptions> & { readonly queue: string; readonly topic: string }
+export const moveOptions = {
+  queue: required('queue', 'name of the queue'),
+  toQueue: text('queue', 'the target: a queue of the same virtual host'),
+  toExchange: text('exchange', 'the target: an exchange of the same virtual host'),
+  routingKey: text('key', "for --to-exchange (default: each message's own keys)"),
+  topic: text('topic', 'the target: an existing topic of the same broker'),
+  max: optionalInteger({ min: 1, max: 1_000_000_000 }, 'move at most this many messages'),
+  rate: optionalInteger({ min: 1, max: 1_000_000 }, 'messages per second'),
+  ...vhostOptions,
+}
 
-/** The result of one move request. `ready` and `unacked` count the messages left in the queue. */
-type MoveProgress = Readonly<Record<'moved' | 'ready' | 'unacked', number>>
+type MoveInput = InputOf<typeof moveOptions>
 
-/** Moves only as many messages as were ready at the start, so the move ends even if publishers continue. */
+/** Names the target of a move. @throws ClientError invalidParameter unless there is exactly one */
+export function targetOf({ routingKey, toExchange, topic, toQueue }: MoveInput): string {
+  const given = Object.entries({ queue: toQueue, exchange: toExchange, topic })
+  const [target, other] = given.filter(([, name]) => name !== undefined)
+  if (!target || other)
+    throw new ClientError('invalidParameter', 'Give one of --to-queue, --to-exchange and --topic.')
+  if (routingKey !== undefined && toExchange === undefined)
+    throw new ClientError('invalidParameter', '--routing-key requires --to-exchange.')
+  return target.join(' ')
+}
+
 export async function moveQueue(context: VerbContext, input: MoveInput): Promise<Output> {
-  const broker = await hostsAddress(context, input)
-  const ask = (max?: number): Promise<MoveProgress> =>
-    askHosts(context, amqpCalls.TERN_MOVE_QUEUE, { ...input, broker, max })
-  let part = await ask()
-  let { moved } = part
-  const total = moved + part.ready
-  while (moved < total && part.ready > 0 && !context.signal.aborted) {
-    context.progress(moved, total, 'messages')
-    part = await ask(total - moved)
-    moved += part.moved
-  }
-  const left = part.ready + part.unacked
-  if (left > 0)
+  const target = targetOf(input)
+  const code = input.topic === undefined ? amqpCalls.TERN_TRANSFER_QUEUE : amqpCalls.TERN_MOVE_QUEUE
+  const { failure, left, messages: moved } = await inBatches(context, code, input, input)
+  if (left > 0 && moved !== input.max && failure === undefined && !context.signal.aborted)
     context.warn(
       `the queue still has ${countText(left, 'message')}: stop its clients, and run the command again`,
     )
-  return done(`Moved ${countText(moved, 'message')} of queue ${input.queue} into topic ${input.topic}.`, {
-    moved,
-    left,
-  })
+  const sentence = `Moved ${countText(moved, 'message')} of queue ${input.queue} into ${target}.`
+  return { ...done(sentence, { moved, left }), failure }
 }

@@ -16,7 +16,7 @@ import {
 } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
 import { messageOptions, publish } from './publishing.ts'
-import { moveQueue } from './queue-move.ts'
+import { moveOptions, moveQueue, targetOf } from './queue-move.ts'
 import { tableOption } from './table-option.ts'
 import { askHosts, hostsAddress, needs, vhostOptions } from './vhost-calls.ts'
 import { createItem, deleteItem, requestDeletion } from './vhost-changes.ts'
@@ -145,10 +145,15 @@ const create = verb('queue', 'create', {
 })
 
 const move = verb('queue', 'move', {
-  about: 'move the ready messages of a queue into a topic',
+  about: 'move the ready messages of a queue to another queue, an exchange or a topic',
   ...queueVerbDefaults,
-  options: { queue, topic: required('topic', 'an existing topic of the same broker'), ...vhostOptions },
-  ...confirmationOf((name) => `This removes the ready messages from ${name}, and adds them to the topic.`),
+  options: moveOptions,
+  ...confirmationOf<InputOf<typeof moveOptions>>(
+    (name, input) =>
+      `This moves ${input.max ? `up to ${input.max}` : 'the'} ready messages of ${name} into ${targetOf(input)}.`,
+  ),
+  api: { changes: true, record: 'MovedMessages' },
+  mcp: { about: 'Moves the ready messages of an AMQP queue to a queue, an exchange or a topic.' },
   run: moveQueue,
 })
 
@@ -183,15 +188,17 @@ const remove = deletion('queue', 'delete', {
 
 export const queueVerbs: readonly Verb[] = [list, show, consumers, browse, send, create, move, purge, remove]
 
-interface Confirmation {
-  destroys(input: QueueInput): string
-  effect(input: QueueInput): string
-  question(context: VerbContext, input: QueueInput): Promise<string>
+interface Confirmation<Input> {
+  destroys(input: Input): string
+  effect(input: Input): string
+  question(context: VerbContext, input: Input): Promise<string>
 }
 
-function confirmationOf(sentence: (name: string) => string): Confirmation {
-  const effect = (input: QueueInput): string =>
-    sentence(`queue ${input.queue} in virtual host ${input.vhost}`)
+function confirmationOf<Input extends QueueInput = QueueInput>(
+  sentence: (name: string, input: Input) => string,
+): Confirmation<Input> {
+  const effect = (input: Input): string =>
+    sentence(`queue ${input.queue} in virtual host ${input.vhost}`, input)
   return {
     destroys: (input) => input.queue,
     effect,

@@ -14,8 +14,10 @@ export const pageOptions = {
 
 export const listOptions = { contains: text('text', 'only names that contain this text'), ...pageOptions }
 
+export const BODY_BYTES = 4096
+
 export const bodyBytes = integer(
-  4096,
+  BODY_BYTES,
   { min: 16, max: BROWSED_BYTES_MAX, unit: 'bytes' },
   'longer bodies are cut',
 )

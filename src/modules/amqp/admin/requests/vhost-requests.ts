@@ -8,6 +8,7 @@ import { bindingOperations } from './binding-operations.ts'
 import { definitionOperations } from './definition-operations.ts'
 import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
+import { moveOperations } from './move-operations.ts'
 import { vhostVerdict } from './permission-verdict.ts'
 import { queueOperations } from './queue-operations.ts'
 import { vhostOperations } from './vhost-operations.ts'
@@ -18,6 +19,7 @@ const operations: Readonly<Record<RequestName, VhostOperation>> = {
   ...vhostOperations,
   ...queueOperations,
   ...messageOperations,
+  ...moveOperations,
   ...exchangeOperations,
   ...bindingOperations,
   ...definitionOperations,

@@ -3,6 +3,7 @@ import { hasDeny, type Policies } from '../../../../auth/policy.ts'
 import { GUEST } from '../../../../auth/vhost-accounts.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { NOTHING } from '../../../../broker/queues/model/receiver.ts'
+import { earlierRoutesOf, MOVED_HEADER } from '../formats/jms-deaths.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../types/definitions.ts'
 import { isList, isTable } from '../types/table.ts'
 import type { DenialTest } from '../types/vhost-extension.ts'
@@ -50,10 +51,13 @@ export class ReadFilter {
     return this.#test
   }
 
-  /** A dead letter has another exchange and key, and its earlier ones in the header `x-death`. */
+  /** A dead letter or a moved message has another exchange and key, and its earlier ones in a header. */
   #hasOrigin(message: QueueMessage, matches: (exchange: unknown, key: unknown) => boolean): boolean {
     if ([message.key, ...message.moreKeys].some((key) => matches(message.exchange, key))) return true
-    const deaths = this.#parts.formats.of(message.format).headersOf(message)['x-death']
+    const { 'x-death': deaths, [MOVED_HEADER]: moves } = this.#parts.formats
+      .of(message.format)
+      .headersOf(message)
+    if (earlierRoutesOf(moves).some(([exchange, key]) => matches(exchange, key))) return true
     return (
       isList(deaths) &&
       deaths

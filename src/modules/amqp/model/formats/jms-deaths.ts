@@ -8,6 +8,9 @@ import { type Table, Timestamp } from '../types/table.ts'
 
 export const DEATH_HEADER = 'x-death'
 
+/** Lists the routes that a message had before an operator moved it to an exchange. A line is `exchange key`. */
+export const MOVED_HEADER = 'x-moved-from'
+
 const LINE = /^(\d{1,15}) ([a-z_]+) (\d{1,15}) ([^ ]*) ([^ ]*) ([^ ]*)$/
 
 const escaped = (name: string): string => name.replace(/[% \n]/g, encodeURIComponent)
@@ -38,6 +41,16 @@ export function withDeath(
     ? [Number(same[1]) + 1, ...same.slice(2)]
     : [1, death.reason, Math.floor(death.timeMs / 1000), ...[death.queue, exchange, key].map(escaped)]
   return [first.join(' '), ...lines.filter((line) => line !== same).map(([text]) => text)].join('\n')
+}
+
+export function withEarlierRoute(header: unknown, { exchange, key, moreKeys }: QueueMessage): string {
+  const added = [key, ...moreKeys].map((each) => `${escaped(exchange)} ${escaped(each)}`)
+  return [...new Set([...added, ...(typeof header === 'string' ? header.split('\n') : [])])].join('\n')
+}
+
+/** Parses `MOVED_HEADER` into pairs of exchange and key. */
+export function earlierRoutesOf(header: unknown): string[][] {
+  return typeof header === 'string' ? header.split('\n').map((line) => line.split(' ').map(unescaped)) : []
 }
 
 /** Returns RabbitMQ's `x-first-death-*` and `x-last-death-*` headers. */

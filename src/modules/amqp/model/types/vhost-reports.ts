@@ -69,3 +69,39 @@ export interface QueueReport extends QueueAmounts {
   /** The recovered queues first, then the queues with the most messages. */
   readonly largest: readonly QueueFigures[]
 }
+
+/** The message ids that a scan has yet to examine: from `next`, below `end`. */
+export type ScanRange = Readonly<Record<'next' | 'end', number>>
+
+/** The messages that a scan selects. */
+export type MessageSelection = {
+  /** `letters`: the ready dead letters. `arrivals`: new messages, even if consumed since. Default: the ready messages. */
+  readonly scope: 'letters' | 'arrivals' | undefined
+} & { readonly [Name in keyof ScanRange | 'fromMs' | 'toMs']?: number | undefined } & {
+  readonly [Name in 'key' | 'grep' | 'cause' | 'origin']?: string | undefined
+}
+
+/** A dead letter has the exchange and key with which it had reached the queue where it died, and that death's fields. */
+export interface ScannedMessage extends MessageContent {
+  readonly id: number
+  readonly storedMs: number
+  readonly exchange: string
+  readonly routingKey: string
+}
+
+export interface ScanPart extends ScanRange {
+  readonly items: readonly ScannedMessage[]
+}
+
+/** The result of one request that moves, deletes or counts messages. */
+export interface MovePart extends ScanRange {
+  readonly messages: number
+  /** The messages that were refused, and the reason for the last one. */
+  readonly failed: number
+  readonly reason: string
+  /** The handled dead letters, by the queue where they died. */
+  readonly origins: readonly (readonly [string, number])[]
+  /** The messages that remain in the queue. */
+  readonly ready: number
+  readonly unacked: number
+}

@@ -1,0 +1,91 @@
+import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import type { RequestId } from '../../../../admin/cluster/servers.ts'
+import { countText } from '../../../../admin/output/rows.ts'
+import { pause, type VerbContext } from '../../../../admin/verb.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import type { MovePart } from '../../model/types/vhost-reports.ts'
+import { askHosts, hostsAddress } from './vhost-calls.ts'
+
+/** How long a command waits for a full queue's consumers, a quota or the disk, and how often it asks meanwhile. */
+const BUSY_MS = { max: 30_000, pause: 500 } as const
+
+/** A move into a topic reports only `moved` and what is left, and always takes the first messages. */
+type Part = Partial<MovePart> & Pick<MovePart, 'ready' | 'unacked'> & { readonly moved?: number }
+
+interface Pace {
+  readonly max?: number | undefined
+  /** Messages per second. */
+  readonly rate?: number | undefined
+}
+
+export interface Totals {
+  messages: number
+  failed: number
+  /** The messages that the queue still has. */
+  left: number
+  /** The handled dead letters, by the queue where they died. */
+  readonly origins: Map<string, number>
+  failure: string | undefined
+}
+
+/**
+ * Repeats a request that moves, deletes or counts messages. It handles only those that the queue had at the start, so
+ * it ends even if publishers continue.
+ */
+export async function inBatches(
+  context: VerbContext,
+  code: RequestId,
+  fields: BrokerChoice & Fields,
+  { max = Number.MAX_SAFE_INTEGER, rate = Number.POSITIVE_INFINITY }: Pace,
+): Promise<Totals> {
+  const { clock, signal } = context
+  const broker = await hostsAddress(context, fields)
+  const totals: Totals = { messages: 0, failed: 0, left: 0, origins: new Map(), failure: undefined }
+  let [range, total] = [{}, max]
+  while (!signal.aborted) {
+    const startMs = clock.monoMs()
+    const request = { ...fields, ...range, broker, max: Math.min(total - totals.messages, rate) }
+    const part = await askWhileBusy(context, code, request).catch((error: unknown) => {
+      if (!(error instanceof ClientError) || totals.messages + totals.failed === 0) throw error
+      totals.failure = `The command has stopped, and the rest stays in the queue: ${error.message}`
+    })
+    if (!part) return totals
+    const { end, next, ready } = part
+    const messages = add(totals, part)
+    total = Math.min(total, totals.messages + ready)
+    if (totals.messages >= total || (end !== undefined && next === end)) return totals
+    range = { next, end }
+    context.progress(totals.messages, total, 'messages')
+    await pause(context, Math.max((1000 * messages) / rate - (clock.monoMs() - startMs), 0))
+  }
+  context.warn('The command was interrupted. Run it again for the rest.')
+  return totals
+}
+
+/** A busy broker has changed nothing, so the request can be repeated. */
+async function askWhileBusy(
+  context: VerbContext,
+  code: RequestId,
+  fields: BrokerChoice & Fields,
+): Promise<Part> {
+  const { clock, signal } = context
+  for (const untilMs = clock.monoMs() + BUSY_MS.max; ; await pause(context, BUSY_MS.pause))
+    try {
+      return await askHosts(context, code, fields)
+    } catch (error) {
+      const isBusy = error instanceof ClientError && error.code === 'busy'
+      if (!isBusy || signal.aborted || clock.monoMs() > untilMs) throw error
+    }
+}
+
+/** @returns the number of messages that the part has handled */
+function add(totals: Totals, part: Part): number {
+  const { failed = 0, messages = part.moved ?? 0, origins = [], ready, reason, unacked } = part
+  totals.messages += messages
+  totals.failed += failed
+  totals.left = ready + unacked
+  for (const [name, count] of origins) totals.origins.set(name, (totals.origins.get(name) ?? 0) + count)
+  if (reason)
+    totals.failure = `${countText(totals.failed, 'message')} cannot be sent, and will stay in the queue. The last reason: ${reason}`
+  return messages
+}

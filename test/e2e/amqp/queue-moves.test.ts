@@ -1,0 +1,283 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect as connectTcp } from 'node:net'
+import { describe, it, type TestContext } from 'node:test'
+import { type ConfirmChannel, connect, type GetMessage } from 'amqplib'
+import { BrokerProcess } from '../../harness/broker-process.ts'
+import { eventually } from '../../harness/eventually.ts'
+import { TestSystem } from '../../harness/test-system.ts'
+import { GUARDED, ROOT } from '../guarded.ts'
+import { Operator } from '../operator.ts'
+
+async function channelAt(address: string, login = 'guest:guest'): Promise<ConfirmChannel> {
+  const connection = await connect(`amqp://${login}@${address}`)
+  return connection.on('error', () => undefined).createConfirmChannel()
+}
+
+async function start(t: TestContext, given = {}, login?: string) {
+  const system = await TestSystem.start(t, { settings: { amqpListenPort: '0', ...given } })
+  return { system, cli: new Operator(system), channel: await channelAt(system.addressOf('amqp'), login) }
+}
+
+async function fill(channel: ConfirmChannel, queue: string, bodies: Iterable<string>): Promise<void> {
+  await channel.assertQueue(queue)
+  for (const body of bodies) channel.sendToQueue(queue, Buffer.from(body), { persistent: true })
+  await channel.waitForConfirms()
+}
+
+async function drain(channel: ConfirmChannel, queue: string): Promise<GetMessage[]> {
+  const message = await channel.get(queue, { noAck: true })
+  return message ? [message, ...(await drain(channel, queue))] : []
+}
+
+const bodiesOf = async (channel: ConfirmChannel, queue: string): Promise<string> =>
+  (await drain(channel, queue)).map(({ content }) => content).join('')
+
+/** Publishes each body through the exchange `shop` to a queue, whose consumer rejects it into the queue `dead`. */
+async function reject(channel: ConfirmChannel, queue: string, bodies: Iterable<string>): Promise<void> {
+  await channel.assertExchange('shop', 'topic')
+  await channel.assertQueue('dead')
+  await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: 'dead' })
+  await channel.bindQueue(queue, 'shop', `${queue}.*`)
+  for (const body of bodies) {
+    const { messageCount } = await channel.checkQueue('dead')
+    channel.publish('shop', `${queue}.${body}`, Buffer.from(body))
+    await channel.waitForConfirms()
+    channel.reject((await channel.get(queue)) || assert.fail('no message'), false)
+    await eventually(async () => (await channel.checkQueue('dead')).messageCount > messageCount)
+  }
+}
+
+describe('queue move', () => {
+  it('moves a count of messages with their properties and routing keys', async (t) => {
+    const { channel, cli } = await start(t)
+    await cli.does('queue create a', 'queue create b', 'binding create amq.direct a --routing-key k')
+    const properties = { priority: 3, messageId: 'm', expiration: '600000', headers: { n: 1, list: [true] } }
+    for (const body of 'wxyz') channel.publish('amq.direct', 'k', Buffer.from(body), properties)
+    await channel.waitForConfirms()
+    assert.deepEqual(await cli.sees('queue move a --to-queue b --max 3 --yes', 'moved', 'left'), ['3 1'])
+    const [[stayed], moved] = [await drain(channel, 'a'), await drain(channel, 'b')]
+    assert.equal(moved.map(({ content }) => content).join(''), 'wxy')
+    assert.equal(stayed?.fields.redelivered, false)
+    for (const { fields, properties } of moved)
+      assert.deepEqual(
+        [fields.exchange, fields.routingKey, properties],
+        ['amq.direct', 'k', stayed?.properties],
+      )
+    await cli.fails('queue move a --yes', /Give one of/)
+    await cli.fails('queue move a --to-queue a --yes', /same queue/)
+    await cli.fails('queue move a --to-queue c --yes', /no queue 'c'/)
+    await cli.fails('queue move a --to-queue b --routing-key k --yes', /requires --to-exchange/)
+  })
+
+  it('keeps what a full queue refuses or would displace, and what has no route', async (t) => {
+    const { channel, cli } = await start(t)
+    for (const overflow of ['drop-head', 'reject-publish', 'reject-publish-dlx']) {
+      await fill(channel, 'a', 'wxyz')
+      const toSource = { deadLetterExchange: '', deadLetterRoutingKey: 'a' }
+      await channel.assertQueue(overflow, {
+        maxLength: 2,
+        ...toSource,
+        arguments: { 'x-overflow': overflow },
+      })
+      await cli.fails(`queue move a --to-queue ${overflow} --yes`, /rest stays.*is full/)
+      assert.deepEqual([await bodiesOf(channel, overflow), await bodiesOf(channel, 'a')], ['wx', 'yz'])
+    }
+    await cli.does(
+      'queue create b',
+      'binding create amq.fanout a',
+      'binding create amq.direct b --routing-key y',
+    )
+    for (const body of 'xyz') await cli.does(`exchange send amq.fanout ${body} --routing-key ${body}`)
+    await cli.fails('queue move a --to-exchange amq.direct --yes', /2 messages cannot be sent.*no binding/)
+    assert.equal(await bodiesOf(channel, 'b'), 'y')
+    assert.deepEqual(await cli.sees('queue move a --to-exchange amq.fanout --yes', 'moved', 'left'), ['2 2'])
+    await cli.does('queue move a --to-exchange amq.direct --routing-key y --yes')
+    assert.deepEqual([await bodiesOf(channel, 'a'), await bodiesOf(channel, 'b')], ['', 'xz'])
+  })
+
+  it('sends one batch per second at a rate, and stops when it is interrupted', async (t) => {
+    const { channel, cli } = await start(t)
+    await fill(channel, 'a', 'vwxyz')
+    await channel.assertQueue('b')
+    const [pauses, { clock }] = [[] as number[], cli]
+    const after = clock.after.bind(clock)
+    t.mock.method(clock, 'monoMs', () => 0)
+    t.mock.method(clock, 'after', (ms: number, callback: () => void) => {
+      if (ms !== 1000) return after(ms, callback)
+      if (pauses.push(ms) === 2) after(0, () => cli.interruption.abort())
+      return after(pauses.length === 2 ? ms : 0, callback)
+    })
+    await cli.run(...'queue move a --to-queue b --rate 2 --yes'.split(' '))
+    assert.deepEqual(
+      [pauses.length, await bodiesOf(channel, 'b'), await bodiesOf(channel, 'a')],
+      [2, 'vwxy', 'z'],
+    )
+  })
+
+  it('needs the rights of a consumer and a publisher, lets a Deny follow, and is audited [sweep]', async (t) => {
+    const { channel, cli } = await start(t, GUARDED, 'root:root-secret')
+    cli.credentials = ROOT
+    await reject(channel, 'pay', 's')
+    await cli.does(
+      ...['a', 'b', 'c'].map((name) => `queue create ${name}`),
+      'binding create shop a --routing-key salary',
+      'binding create amq.fanout c',
+      'exchange send shop secret --routing-key salary',
+      'queue send a open',
+      'acl create-user intern --password intern-secret',
+      'acl grant User:intern Queue:a,Queue:c,Queue:dead Sub',
+      'acl grant User:intern Queue:b Pub,Sub',
+      'acl grant User:intern Cluster:* Get',
+    )
+    const intern = { accessKey: 'intern', secretKey: 'intern-secret' }
+    cli.credentials = intern
+    await cli.fails('queue move pay --to-queue b --yes', /read access to queue 'pay'/)
+    await cli.fails('queue move a --to-queue c --yes', /write access to queue 'c'/)
+    await cli.fails('queue move a --to-exchange amq.fanout --yes', /write access to exchange/)
+    await cli.fails('dlq redrive Queue:dead', /write access to queue 'pay'/)
+    await cli.fails('tail Queue:pay', /read access to queue 'pay'/)
+    cli.credentials = ROOT
+    await cli.does('acl grant User:intern Exchange:shop Sub --decision Deny')
+    cli.credentials = intern
+    assert.deepEqual(await cli.sees('queue move a --to-queue b --yes', 'moved', 'left'), ['1 1'])
+    assert.deepEqual(await cli.sees('dlq list Queue:dead'), [])
+    assert.deepEqual(await cli.sees('dlq delete Queue:dead --yes', 'messages'), ['0'])
+    for (const [move, queue] of [
+      ['a --to-queue b', 'b'],
+      ['b --to-exchange amq.fanout --routing-key other', 'c'],
+    ]) {
+      cli.credentials = ROOT
+      await cli.does(`queue move ${move} --yes`)
+      assert.deepEqual(await cli.sees(`queue browse ${queue}`, 'body'), ['open', 'secret'])
+      cli.credentials = intern
+      assert.deepEqual(await cli.sees(`queue browse ${queue}`, 'body'), ['open'])
+    }
+    cli.credentials = ROOT
+    await cli.does('dlq delete Queue:dead --yes')
+    const log = (
+      await cli.sees('broker audit --max 100', 'user', 'request', 'subject', 'outcome', 'details')
+    ).join('\n')
+    assert.match(log, /intern TERN_TRANSFER_QUEUE Vhost:\/ Queue:a ok toQueue=b/)
+    assert.match(log, /intern TERN_TRANSFER_QUEUE Vhost:\/ Queue:a refused/)
+    assert.match(log, /root TERN_DELETE_DEAD_LETTERS Vhost:\/ Queue:dead ok .*=1/)
+  })
+
+  it('loses and repeats nothing if the broker is killed [sweep]', async (t) => {
+    const broker = await BrokerProcess.create(t, { settings: { amqpListenPort: 0 } })
+    const cli = new Operator(broker)
+    const open = async (): Promise<ConfirmChannel> => {
+      const { amqpAddresses } = await broker.start()
+      return eventually(() => channelAt(String(amqpAddresses)))
+    }
+    const all = Array.from({ length: 30_000 }, (_, at) => String(at))
+    let channel = await open()
+    await fill(channel, 'a', all)
+    await channel.assertQueue('b')
+    const countOf = async (queue: string): Promise<number> => (await channel.checkQueue(queue)).messageCount
+    for (let kill = 0; kill < 2; kill++) {
+      const before = await countOf('b')
+      await eventually(() => cli.does('queue show a'))
+      const move = cli.run(...'queue move a --to-queue b --rate 4000 --yes'.split(' '))
+      while ((await countOf('b')) === before);
+      await broker.kill()
+      assert.notEqual((await move).exitCode, 0)
+      channel = await open()
+      assert.equal((await countOf('a')) + (await countOf('b')), all.length)
+    }
+    await eventually(() => cli.does('queue move a --to-queue b --yes'))
+    const got: string[] = []
+    assert.deepEqual([await countOf('a'), await countOf('b')], [0, all.length])
+    await channel.consume('b', (message) => got.push(String(message?.content)), { noAck: true })
+    await eventually(() => got.length === all.length)
+    assert.deepEqual(got, all)
+  })
+})
+
+describe('the dead letters of queues', () => {
+  it('are found, redriven to where each died, and deleted', async (t) => {
+    const { channel, cli } = await start(t)
+    await reject(channel, 'mail', 'abc')
+    await reject(channel, 'pay', 'def')
+    await fill(channel, 'dead', ['no letter'])
+    await cli.does('queue create audit', 'binding create shop audit --routing-key #')
+    assert.deepEqual(await cli.sees('dlq summary', 'queueName', 'vhost', 'deadLetters'), ['dead / 7'])
+    assert.deepEqual(
+      await cli.sees('dlq list Queue:dead --origin pay --max 2', 'routingKey', 'cause', 'body'),
+      ['pay.d rejected d', 'pay.e rejected e'],
+    )
+    for (const search of ['--cause expired', '--to now-1h', '--key dead', '--grep letter'])
+      assert.deepEqual(await cli.sees(`dlq list Queue:dead ${search}`), [], search)
+    assert.deepEqual(await cli.sees('dlq redrive Queue:dead --dry-run', 'wouldSend', 'origins'), [
+      '6 mail (3), pay (3)',
+    ])
+    const [id] = await cli.sees('dlq list Queue:/dead --grep pay.e', 'id')
+    await cli.does(`dlq redrive Queue:dead --id ${id}`)
+    assert.deepEqual(await cli.sees('dlq summary', 'queueName'), ['dead'])
+    const [again] = await drain(channel, 'pay')
+    assert.deepEqual([again?.fields.exchange, again?.fields.routingKey], ['shop', 'pay.e'])
+    await cli.fails('dlq delete Queue:dead --key mail.b', /--yes/)
+    assert.deepEqual(await cli.sees('dlq delete Queue:dead --key mail.b --yes', 'messages'), ['1'])
+    await channel.deleteQueue('mail')
+    await cli.fails('dlq redrive Queue:dead', /2 messages cannot be sent.*no queue 'mail'/)
+    assert.deepEqual([await bodiesOf(channel, 'pay'), await bodiesOf(channel, 'audit')], ['df', ''])
+    assert.deepEqual(await cli.sees('dlq delete Queue:dead --yes', 'messages'), ['2'])
+    assert.equal(await bodiesOf(channel, 'dead'), 'no letter')
+    assert.deepEqual(await cli.sees('dlq summary'), [])
+    await cli.fails('dlq list Queue:dead --id x', /--id must be/)
+    await cli.fails('dlq redrive Queue:dead --again', /--again does not apply/)
+    await cli.fails('dlq list Mqtt:a', /takes no name/)
+  })
+
+  it('return from ActiveMQ.DLQ to a STOMP consumer', async (t) => {
+    const { cli, system } = await start(t, { stompListenPort: '0' })
+    const socket = connectTcp(Number(system.addressOf('stomp').split(':').at(-1)), '127.0.0.1')
+    t.after(() => socket.destroy())
+    let text = ''
+    socket.on('error', () => undefined).on('data', (part) => (text += part))
+    socket.write('CONNECT\naccept-version:1.2\n\n\0')
+    await once(socket, 'data')
+    socket.write('SEND\ndestination:/queue/jobs\npersistent:true\ncolor:red\n\nkite\0')
+    socket.write('SUBSCRIBE\ndestination:/queue/jobs\nid:s\nack:client-individual\n\n\0')
+    await eventually(() => text.includes('kite'))
+    socket.write(`NACK\nrequeue:false\nid:${/\nack:(.*)/.exec(text)?.[1]}\n\n\0`)
+    text = ''
+    await eventually(async () =>
+      assert.deepEqual(await cli.sees('dlq summary', 'queueName'), ['ActiveMQ.DLQ']),
+    )
+    assert.deepEqual(await cli.sees('dlq list Queue:ActiveMQ.DLQ', 'origin', 'reason', 'body'), [
+      'jobs a consumer has rejected the message kite',
+    ])
+    await cli.does('dlq redrive Queue:ActiveMQ.DLQ')
+    await eventually(() => text.includes('kite'))
+    for (const header of ['destination:/queue/jobs', 'color:red']) assert(text.includes(header), text)
+  })
+})
+
+describe('tail and message send', () => {
+  for (const [tail, send] of [
+    ['Queue:jobs', 'Queue:jobs'],
+    ['Mqtt:home/#', 'Mqtt:home/lamp'],
+  ] as const)
+    it(`take ${tail}`, async (t) => {
+      const { channel, cli } = await start(t, { mqttListenPort: '0', kafkaListenPort: '0' })
+      const consumed: string[] = []
+      await fill(channel, 'jobs', ['old'])
+      await fill(channel, 'other', [])
+      await channel.bindQueue('jobs', 'amq.topic', 'home.#')
+      await channel.consume('jobs', (message) => consumed.push(String(message?.content)), { noAck: true })
+      let [isDone, sent] = [false, 0]
+      const tailing = cli.run('tail', tail, '--max', '2').finally(() => {
+        isDone = true
+      })
+      await eventually(async () => {
+        await cli.does('message send Queue:other wrong', `message send ${send} new`)
+        sent++
+        return isDone
+      })
+      assert.match((await tailing).out, /^(.* (jobs|home\/lamp) new\n){2}$/)
+      await eventually(() => consumed.length === 1 + sent)
+      await cli.fails(`message send ${send} m --tag a`, /--tag does not apply/)
+      await cli.fails('tail orders --vhost shop', /--vhost requires/)
+    })
+})
