@@ -10,6 +10,7 @@ import { amqpTasks } from './amqp-tasks.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { clusterTasks } from './cluster-tasks.ts'
+import { deadLetterTasks } from './dead-letter-tasks.ts'
 import { firstStart } from './first-start.ts'
 import { historyTasks } from './history-tasks.ts'
 import { incidentTasks } from './incident-tasks.ts'
@@ -30,6 +31,7 @@ const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
     ...incidentTasks,
     ...kafkaTasks,
     ...amqpTasks,
+    ...deadLetterTasks,
     ...schemaTasks,
     ...mqttTasks,
     ...historyTasks,

@@ -5,6 +5,7 @@ import { refreshAll } from '../api/queries.ts'
 import { type Job, type JobState, useJob } from '../api/use-job.ts'
 import { numberText } from '../text/format.ts'
 import { t } from '../text/language.ts'
+import { visibleText } from '../text/visible-text.ts'
 import { ActionButton } from './action-button.tsx'
 import { Command } from './command.tsx'
 import { useDialogs } from './dialog.tsx'
@@ -89,7 +90,10 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
           <ActionButton
             ref={button}
             {...(confirm !== undefined && { color: 'red' })}
-            disabled={obstacle !== undefined || (confirm !== undefined && typed.trim() !== confirm)}
+            disabled={
+              obstacle !== undefined ||
+              (confirm !== undefined && ![confirm, visibleText(confirm)].includes(typed.trim()))
+            }
             isRunning={isRunning || trial.phase === 'running'}
           >
             {needsPreview ? (props.previewLabel ?? t('Preview')) : action}

@@ -7,11 +7,22 @@ export const LISTED_MAX = 200
 export const EXPORTED_MAX = 10_000
 
 /** Nothing if the list is complete. */
-export function NewestHint({ count }: { readonly count: number }): ReactNode {
+export function NewestHint({
+  count,
+  areOldest = false,
+}: {
+  readonly count: number
+  readonly areOldest?: boolean
+}): ReactNode {
   if (count < LISTED_MAX) return null
   return (
     <Text size="sm">
-      {t('These are the newest {count}. Search by time to see others.', { count: String(LISTED_MAX) })}
+      {t(
+        areOldest
+          ? 'These are the oldest {count}. Search by time to see others.'
+          : 'These are the newest {count}. Search by time to see others.',
+        { count: String(LISTED_MAX) },
+      )}
     </Text>
   )
 }

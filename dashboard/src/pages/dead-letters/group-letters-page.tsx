@@ -1,4 +1,4 @@
-import { Button, TextInput } from '@mantine/core'
+import { Button, NativeSelect, TextInput } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe, MessageRow } from '../../api/rows.ts'
@@ -14,8 +14,11 @@ import { useFields } from '../../parts/use-fields.ts'
 import { hrefOf, useRoute } from '../../shell/route.ts'
 import { isKnown } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { contentColumns, type ListedMessage } from '../messages/listed-message.tsx'
 import { bodyColumn, excerptOf, storedColumn } from '../messages/message-table.tsx'
+import { DeleteLettersButton } from './delete-form.tsx'
 import { RedriveButton } from './redrive-form.tsx'
+import { inputOf, type Source } from './source.ts'
 
 interface Letter extends MessageRow {
   readonly origin: string
@@ -24,48 +27,111 @@ interface Letter extends MessageRow {
   readonly isRedriven: Maybe<boolean>
 }
 
+interface QueuedLetter extends ListedMessage, Pick<Letter, 'cause' | 'id' | 'origin' | 'reason'> {
+  readonly storedMs: number
+  readonly exchange: string
+  readonly routingKey: string
+}
+
 export function GroupLettersPage(): ReactNode {
-  const { name: group = '' } = useRoute().params
-  const toGroup = (
-    <Button component="a" variant="default" href={hrefOf('group', { name: group })}>
-      {t('Open the group')}
+  const { name = '', vhost } = useRoute().params
+  const toOwner = (
+    <Button component="a" variant="default" href={hrefOf(vhost ? 'queue' : 'group', { name, vhost })}>
+      {vhost ? t('Open the queue') : t('Open the group')}
     </Button>
   )
   return (
-    <Page kind={t('Dead letters')} title={group} actions={toGroup}>
-      <Letters group={group} />
+    <Page kind={t('Dead letters')} title={name} actions={toOwner}>
+      <Letters name={name} vhost={vhost} />
     </Page>
   )
 }
 
-/** The newest dead letters of a group. A redrive takes all that match the search. */
-export function Letters({ group }: { readonly group: string }): ReactNode {
-  const { values, text, choice } = useFields({ from: '', to: '', key: '' })
+/** The newest dead letters of a group, or the oldest of a queue. A redrive takes all that match the search. */
+export function Letters(source: Source): ReactNode {
+  const isGroup = source.vhost === undefined
+  const { values, text, choice } = useFields({ from: '', to: '', key: '', grep: '', cause: '', origin: '' })
   const [search, setSearch] = useState(values)
-  const input = { ...search, group, newestFirst: true }
-  const query = useVerb<Letter>('dlq list', { ...input, max: LISTED_MAX }, { refreshMs: false })
+  const input = { ...search, ...inputOf(source), newestFirst: isGroup || undefined }
+  const query = useVerb<Letter & QueuedLetter>(
+    'dlq list',
+    { ...input, max: LISTED_MAX },
+    { refreshMs: false },
+  )
   const actions = (
     <>
-      <RedriveButton group={group} selection={search} label={t('Redrive all that match')} />
+      <RedriveButton source={source} selection={search} label={t('Redrive all that match')} />
+      {isGroup ? (
+        <DeleteLettersButton source={source} label={t('Delete all')} />
+      ) : (
+        <DeleteLettersButton source={source} selection={search} label={t('Delete all that match')} />
+      )}
       <ExportLinks verb="dlq list" input={{ ...input, max: EXPORTED_MAX }} />
     </>
   )
+  const causes = Object.entries(causesOf(isGroup)).map(([value, label]) => ({ value, label }))
   return (
     <>
       <SearchForm onSubmit={() => (values === search ? void query.refetch() : setSearch(values))}>
         <TimeInput label={t('From')} isStart {...choice('from')} />
         <TimeInput label={t('Until')} {...choice('to')} />
-        <TextInput label={t('Key')} {...text('key')} />
+        <TextInput label={isGroup ? t('Key') : t('Routing key')} {...text('key')} />
+        <TextInput label={t('Text in body, keys or reason')} {...text('grep')} />
+        <TextInput label={isGroup ? t('Topic') : t('Died in')} {...text('origin')} />
+        <NativeSelect
+          label={t('Cause')}
+          data={[{ value: '', label: t('Any') }, ...causes]}
+          {...text('cause')}
+        />
       </SearchForm>
       <VerbPanel title={t('Dead letters')} query={query} actions={actions}>
         {(rows) => (
           <>
-            <NewestHint count={rows.length} />
-            <LetterRows group={group} rows={rows} />
+            <NewestHint count={rows.length} areOldest={!isGroup} />
+            {isGroup ? (
+              <LetterRows group={source.name} rows={rows} />
+            ) : (
+              <QueuedRows source={source} rows={rows} />
+            )}
           </>
         )}
       </VerbPanel>
     </>
+  )
+}
+
+function QueuedRows({
+  source,
+  rows,
+}: {
+  readonly source: Source
+  readonly rows: readonly QueuedLetter[]
+}): ReactNode {
+  return (
+    <DataTable
+      label={t('Dead letters')}
+      empty={t('No dead letters match.')}
+      rows={rows}
+      pageSize={25}
+      keyOf={({ id }) => id}
+      columns={[
+        { title: t('Stored'), key: 'storedMs', kind: 'time' },
+        { title: t('Died in'), key: 'origin' },
+        { title: t('Cause'), key: 'cause', cell: (row) => reasonOf(row, false) },
+        ...contentColumns<QueuedLetter>(
+          (row) => [
+            [t('Exchange'), row.exchange],
+            [t('Routing key'), row.routingKey],
+          ],
+          ({ id }) => (
+            <>
+              <RedriveButton source={source} selection={{ id }} />
+              <DeleteLettersButton source={source} selection={{ id }} />
+            </>
+          ),
+        ),
+      ]}
+    />
   )
 }
 
@@ -93,7 +159,7 @@ function LetterRows({
         {
           title: t('Actions'),
           kind: 'actions',
-          cell: ({ offsetId }) => <RedriveButton group={group} selection={{ id: offsetId }} />,
+          cell: ({ offsetId }) => <RedriveButton source={{ name: group }} selection={{ id: offsetId }} />,
         },
       ]}
     />
@@ -105,14 +171,21 @@ function stateAndReasonOf(letter: Letter): ReactNode {
     <>
       {stateOf(letter)}
       <div title={t('Reason')} style={{ overflowWrap: 'anywhere' }}>
-        {reasonOf(letter)}
+        {reasonOf(letter, true)}
       </div>
     </>
   )
 }
 
-function reasonOf({ cause, reason }: Letter): ReactNode {
-  const causes: Readonly<Record<string, string>> = {
+function causesOf(isGroup: boolean): Readonly<Record<string, string>> {
+  if (!isGroup)
+    return {
+      rejected: t('Rejected'),
+      expired: t('Expired'),
+      maxlen: t('The queue was full'),
+      delivery_limit: t('No retries left'),
+    }
+  return {
     exhausted: t('No retries left'),
     rejected: t('Rejected'),
     unacknowledged: t('Never acknowledged'),
@@ -120,7 +193,10 @@ function reasonOf({ cause, reason }: Letter): ReactNode {
     tooLarge: t('Too large for a retry'),
     denied: t('Denied by a policy'),
   }
-  const text = causes[cause] ?? t('Unknown')
+}
+
+function reasonOf({ cause, reason }: Pick<Letter, 'cause' | 'reason'>, isGroup: boolean): ReactNode {
+  const text = new Map(Object.entries(causesOf(isGroup))).get(cause) ?? t('Unknown')
   return reason ? `${text}: ${excerptOf(reason)}` : text
 }
 

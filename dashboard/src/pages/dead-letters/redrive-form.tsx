@@ -1,4 +1,4 @@
-import { Checkbox, NativeSelect, SimpleGrid, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, SimpleGrid, Text, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import type { Input } from '../../api/http.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
@@ -7,6 +7,7 @@ import { Notice } from '../../parts/notice.tsx'
 import { useFields } from '../../parts/use-fields.ts'
 import { numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { inputOf, type Source } from './source.ts'
 
 interface Counts {
   readonly matched: number
@@ -14,30 +15,34 @@ interface Counts {
   readonly redriven: number
   readonly skipped: number
   readonly failed: number
+  readonly origins?: string
 }
 
-interface RedriveProps {
-  readonly group: string
+export interface SelectionProps {
+  readonly source: Source
   /** Options that select dead letters. Default: all. */
   readonly selection?: Input
+  readonly label?: string
 }
 
-export function RedriveButton({
-  label = t('Redrive'),
-  ...props
-}: RedriveProps & { readonly label?: string }): ReactNode {
+export function RedriveButton({ label = t('Redrive'), ...props }: SelectionProps): ReactNode {
   return (
     <ChangeButton
       look="row"
       label={label}
-      title={t('Redrive dead letters of {group}', { group: props.group })}
+      title={t('Redrive dead letters of {group}', { group: props.source.name })}
     >
       <RedriveForm {...props} />
     </ChangeButton>
   )
 }
 
-function RedriveForm({ group, selection }: RedriveProps): ReactNode {
+export function Origins({ text }: { readonly text: string | undefined }): ReactNode {
+  return text && <div>{t('They died in: {queues}', { queues: text })}</div>
+}
+
+function RedriveForm({ selection, source }: SelectionProps): ReactNode {
+  const isGroup = source.vhost === undefined
   const { values, text, flag } = useFields({ target: 'retry', rate: '100', max: '', again: 'false' })
   const targets = [
     { value: 'retry', label: t('Only to this group') },
@@ -46,7 +51,7 @@ function RedriveForm({ group, selection }: RedriveProps): ReactNode {
   return (
     <ChangeForm<never, Counts>
       verb="dlq redrive"
-      input={{ ...selection, ...values, group, again: values.again === 'true' || undefined }}
+      input={{ ...selection, ...values, ...inputOf(source), again: values.again === 'true' || undefined }}
       action={t('Redrive')}
       previewLabel={t('Dry run')}
       preview={({ result }) => (
@@ -58,6 +63,7 @@ function RedriveForm({ group, selection }: RedriveProps): ReactNode {
               skipped: numberText(result?.record?.skipped),
             },
           )}
+          <Origins text={result?.record?.origins} />
         </Notice>
       )}
       result={({ result }) => (
@@ -70,7 +76,11 @@ function RedriveForm({ group, selection }: RedriveProps): ReactNode {
         </Notice>
       )}
     >
-      <NativeSelect data-autofocus label={t('Send them')} data={targets} {...text('target')} />
+      {isGroup ? (
+        <NativeSelect data-autofocus label={t('Send them')} data={targets} {...text('target')} />
+      ) : (
+        <Text size="sm">{t('Each dead letter returns to the queue where it died.')}</Text>
+      )}
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
         <TextInput
           label={t('Messages per second')}
@@ -81,7 +91,7 @@ function RedriveForm({ group, selection }: RedriveProps): ReactNode {
         />
         <TextInput label={t('At most')} placeholder={t('No limit')} type="number" min={1} {...text('max')} />
       </SimpleGrid>
-      <Checkbox label={t('Also those that were redriven before')} {...flag('again')} />
+      {isGroup && <Checkbox label={t('Also those that were redriven before')} {...flag('again')} />}
     </ChangeForm>
   )
 }

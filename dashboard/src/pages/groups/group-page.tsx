@@ -76,7 +76,7 @@ export function GroupPage(): ReactNode {
         tabs={[
           { name: 'queues', title: t('Queues'), content: <Queues group={group} /> },
           { name: 'members', title: t('Members'), content: <Members group={group} /> },
-          { name: 'letters', title: t('Dead letters'), content: <Letters group={group} /> },
+          { name: 'letters', title: t('Dead letters'), content: <Letters name={group} /> },
           { name: 'changes', title: t('Offset changes'), content: <OffsetChanges group={group} /> },
           { name: 'settings', title: t('Settings'), content: <GroupSettings group={group} /> },
         ]}

@@ -1,4 +1,4 @@
-import { Button, Stack } from '@mantine/core'
+import { Button, Group, Stack } from '@mantine/core'
 import type { ReactNode } from 'react'
 import type { Column } from '../../parts/columns.ts'
 import { useDialogs } from '../../parts/dialog.tsx'
@@ -30,6 +30,7 @@ interface DetailsProps {
 /** The last columns of such a list. */
 export function contentColumns<Row extends ListedMessage>(
   facts: (row: Row) => DetailsProps['facts'],
+  moreActions?: (row: Row) => ReactNode,
 ): Column<Row>[] {
   return [
     { title: t('Size'), key: 'bodyBytes', kind: 'bytes' },
@@ -38,7 +39,16 @@ export function contentColumns<Row extends ListedMessage>(
       kind: 'code',
       cell: ({ body }) => (body.length > LISTED_LENGTH ? `${body.slice(0, LISTED_LENGTH)}…` : body),
     },
-    { title: t('Actions'), kind: 'actions', cell: (row) => <Opener message={row} facts={facts(row)} /> },
+    {
+      title: t('Actions'),
+      kind: 'actions',
+      cell: (row) => (
+        <Group gap={4} justify="flex-end" wrap="nowrap">
+          <Opener message={row} facts={facts(row)} />
+          {moreActions?.(row)}
+        </Group>
+      ),
+    },
   ]
 }
 

@@ -10,10 +10,12 @@ import { PagedList } from '../../parts/paged-list.tsx'
 import { useRoute } from '../../shell/route.ts'
 import { bytesText, numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { Letters } from '../dead-letters/group-letters-page.tsx'
 import { HistoryPanel } from '../history/history-panel.tsx'
 import { Bindings } from './bindings.tsx'
 import { type Declared, Definition } from './definition.tsx'
 import { DeleteButton, type Item, SendForm } from './item.tsx'
+import { MoveForm } from './move-form.tsx'
 import { QueueMessages } from './queue-messages.tsx'
 import type { QueueRow } from './queues-page.tsx'
 
@@ -71,6 +73,7 @@ export function QueuePage(): ReactNode {
         tabs={[
           { name: 'overview', title: t('Overview'), content: overview },
           { name: 'messages', title: t('Messages'), content: <QueueMessages {...item} /> },
+          { name: 'letters', title: t('Dead letters'), content: <Letters name={name} vhost={vhost} /> },
         ]}
       />
     </Page>
@@ -85,6 +88,9 @@ function Actions({ queue, ...item }: Item & { readonly queue: QueueRow | undefin
     <>
       <ChangeButton label={t('Send a message')}>
         <SendForm {...item} />
+      </ChangeButton>
+      <ChangeButton label={t('Move the messages')}>
+        <MoveForm {...item} />
       </ChangeButton>
       <ChangeButton label={t('Purge')}>
         <ChangeForm verb="queue purge" input={{ queue: name, vhost }} action={t('Purge')} confirm={name}>
