@@ -206,7 +206,14 @@ describe('the dead letters of queues', () => {
       await cli.sees('dlq list Queue:dead --origin pay --max 2', 'routingKey', 'cause', 'body'),
       ['pay.d rejected d', 'pay.e rejected e'],
     )
-    for (const search of ['--cause expired', '--to now-1h', '--key dead', '--grep letter'])
+    for (const search of [
+      '--cause expired',
+      '--to now-1h',
+      '--key dead',
+      '--grep letter',
+      '--origin ',
+      '--key ',
+    ])
       assert.deepEqual(await cli.sees(`dlq list Queue:dead ${search}`), [], search)
     assert.deepEqual(await cli.sees('dlq redrive Queue:dead --dry-run', 'wouldSend', 'origins'), [
       '6 mail (3), pay (3)',
