@@ -209,7 +209,12 @@ const summaryVerb = verb('dlq', 'summary', {
       .map(({ deadLetters, deadLettersOpen, group }) => ({ group, deadLetters, deadLettersOpen }))
     for (const broker of await context.cluster.masters())
       rows = rows.concat(await queueRowsOf(context, broker))
-    rows.sort((one, other) => Number(other.deadLettersOpen ?? 0) - Number(one.deadLettersOpen ?? 0))
+    const nameOf = ({ group, queueName }: Row): string => String(group ?? queueName)
+    rows.sort(
+      (one, other) =>
+        Number(other.deadLettersOpen ?? 0) - Number(one.deadLettersOpen ?? 0) ||
+        (nameOf(one) < nameOf(other) ? -1 : 1),
+    )
     return {
       ...table(rows, ['group', 'queueName', 'vhost', 'deadLetters', 'deadLettersOpen']),
       shown: { queueName: { heading: 'queue' }, deadLettersOpen: { heading: 'not redriven' } },

@@ -236,6 +236,25 @@ describe('the dead letters of queues', () => {
     await cli.fails('dlq list Mqtt:a', /takes no name/)
   })
 
+  it('are not seen in the work queues of an exchange that has them under another key', async (t) => {
+    const { channel, cli } = await start(t)
+    for (const [type, pattern] of [
+      ['direct', 'dead.jobs'],
+      ['topic', 'dead.#'],
+    ] as const) {
+      const exchange = `amq.${type}`
+      await channel.assertQueue(`${type}-jobs`, {
+        deadLetterExchange: exchange,
+        deadLetterRoutingKey: 'dead.jobs',
+      })
+      await channel.bindQueue(`${type}-jobs`, exchange, 'work.*')
+      await fill(channel, `${type}-dead`, 'm')
+      await channel.bindQueue(`${type}-dead`, exchange, pattern)
+      await cli.does(`queue send ${type}-jobs m`)
+    }
+    assert.deepEqual(await cli.sees('dlq summary', 'queueName'), ['direct-dead', 'topic-dead'])
+  })
+
   it('return from ActiveMQ.DLQ to a STOMP consumer', async (t) => {
     const { cli, system } = await start(t, { stompListenPort: '0' })
     const socket = connectTcp(Number(system.addressOf('stomp').split(':').at(-1)), '127.0.0.1')
