@@ -109,6 +109,25 @@ describe('a cluster file with virtual hosts and devices', () => {
     assert.doesNotMatch(await ok('export'), /vhosts/)
   })
 
+  it('can change the password of the user who applies it', async (t) => {
+    const { ok, run } = await start(t)
+    await ok(
+      'apply file.yaml --set-passwords',
+      'users: { root: { password: a-new-secret } }\nvhosts: { shop: {} }',
+    )
+    assert.equal((await run('export')).exitCode, 1)
+  })
+
+  it('prunes nothing in a virtual host that is protected from deletion', async (t) => {
+    const { ok, run } = await start(t)
+    await ok('apply file.yaml', 'vhosts: { shop: { protected_from_deletion: true, queues: { jobs: {} } } }')
+    assert.match(
+      (await run('apply file.yaml --prune --yes', 'vhosts: {}')).error,
+      /lacks shop, which is protected/,
+    )
+    assert.match(await ok('export'), /jobs/)
+  })
+
   it('is refused with the line of a mistake, before anything changes', async (t) => {
     const { ok, run } = await start(t)
     await ok('apply file.yaml', FILE)

@@ -179,7 +179,7 @@ export class BrokerPlan {
   }
 
   /**
-   * Applies the changes. The calling user is changed last, as that can lock this command out.
+   * Applies the changes, except those of `changeCaller`.
    * @returns notes for the user
    */
   async apply(): Promise<string[]> {
@@ -193,14 +193,19 @@ export class BrokerPlan {
     })
     pushAll(notes, await this.#deleteTopics())
     // Create users first, because a permission requires its user to exist.
-    await this.#putUsers('create')
+    await this.#putUsers('create', () => true)
     await this.#applyRights()
     for (const name of this.#changedNames('user', 'delete')) {
       await deleteUser(cluster, address, name)
       this.#markApplied('user', name)
     }
-    await this.#putUsers('change')
+    await this.#putUsers('change', (name) => name !== this.#parts.caller)
     return notes
+  }
+
+  /** Changes the calling user. Call it last, as that can lock this command out. */
+  changeCaller(): Promise<void> {
+    return this.#putUsers('change', (name) => name === this.#parts.caller)
   }
 
   #changedNames(what: Change['what'], ...kinds: readonly Change['change'][]): string[] {
@@ -305,13 +310,10 @@ export class BrokerPlan {
     )
   }
 
-  async #putUsers(kind: 'create' | 'change'): Promise<void> {
-    const { caller, cluster, file, rules } = this.#parts
+  async #putUsers(kind: 'create' | 'change', isWanted: (name: string) => boolean): Promise<void> {
+    const { cluster, file, rules } = this.#parts
     const isNew = kind === 'create'
-    const names = this.#changedNames('user', kind)
-    for (const username of names.toSorted(
-      (one, other) => Number(one === caller) - Number(other === caller),
-    )) {
+    for (const username of this.#changedNames('user', kind).filter(isWanted)) {
       const entry = entryOf(this.#desired.users, username)
       if (!entry) continue
       const user =

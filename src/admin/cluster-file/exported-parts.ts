@@ -1,9 +1,11 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import type { VerbContext } from '../verb.ts'
 import { fetchAcl } from './acl-file.ts'
 import { fetchBrokerContents } from './broker-contents.ts'
 import { type ByName, entryOf } from './file-entries.ts'
+import { fetchModuleParts, missingPaths } from './module-parts.ts'
 
 /** The content of a cluster file: entries by section and name. */
 type ExportedParts = ByName<ByName<object>>
@@ -15,12 +17,16 @@ export async function exportedParts(cluster: Cluster, address: string): Promise<
 
 /** Describes in a sentence how a broker's contents differ from the exported ones. Undefined if they are equal. */
 export async function differenceOf(
-  cluster: Cluster,
+  { context, cluster }: { readonly context: VerbContext; readonly cluster: Cluster },
   { address, brokerName }: BrokerAddress,
-  exported: ExportedParts,
+  exported: { readonly own: ExportedParts; readonly ofModules: object },
 ): Promise<string | undefined> {
   try {
-    const found = differences(exported, await exportedParts(cluster, address))
+    const ofModules = await fetchModuleParts(context, { broker: address })
+    const found = [
+      ...differences(exported.own, await exportedParts(cluster, address)),
+      ...missingPaths(ofModules, exported.ofModules, '').map((path) => `has other entries in ${path}`),
+    ]
     return found.length === 0 ? undefined : `${brokerName} ${firstFew(found).join(', ')}.`
   } catch (error) {
     if (error instanceof ClientError) return `${brokerName} could not be compared: ${error.message}.`

@@ -46,7 +46,10 @@ const exportVerb = verb('', 'export', {
     const masters = await cluster.masters(input)
     const [{ address, brokerName }, ...others] = masters as [BrokerAddress, ...BrokerAddress[]]
     const own = await exportedParts(cluster, address)
-    const found = await Promise.all(others.map((other) => differenceOf(cluster, other, own)))
+    const ofModules = await fetchModuleParts(context, input)
+    const found = await Promise.all(
+      others.map((other) => differenceOf({ context, cluster }, other, { own, ofModules })),
+    )
     const lines = found.filter((line) => line !== undefined)
     if (lines.length > 0) {
       const risk = `Export each broker with --broker, and apply this file with --broker ${brokerName}: on the others, --prune deletes what it lacks.`
@@ -54,7 +57,7 @@ const exportVerb = verb('', 'export', {
     }
     const uneven = await unevenPartitionsWarning(cluster, masters, Object.keys(own.topics ?? {}))
     if (uneven) warn(uneven)
-    const parts = { ...own, ...(await fetchModuleParts(context, input)) }
+    const parts = { ...own, ...ofModules }
     if (input.file === undefined)
       return done(
         yamlLines(parts),

@@ -115,30 +115,44 @@ export class ClusterPlan {
   /** Applies the plans. If the file has users, a failing server does not stop the changes on the other servers. */
   async apply(): Promise<{ readonly notes: string[]; readonly failure: string | undefined }> {
     const notes: string[] = []
-    const applied: BrokerPlan[] = []
-    const applyAll = async (plans: readonly BrokerPlan[]): Promise<void> => {
-      for (const plan of plans)
-        try {
-          pushAll(notes, firstFew(await plan.apply()))
-          applied.push(plan)
-        } catch (error) {
-          this.#recordServerFailure(plan.broker, error)
-        }
-    }
+    const apply = async (plan: BrokerPlan): Promise<void> => pushAll(notes, firstFew(await plan.apply()))
+    const changeCaller = (plan: BrokerPlan): Promise<void> => plan.changeCaller()
+    let applied: BrokerPlan[]
     try {
-      await applyAll(this.plans.filter(({ isUsersOnly }) => !isUsersOnly))
+      applied = await this.#each(
+        this.plans.filter(({ isUsersOnly }) => !isUsersOnly),
+        apply,
+      )
       const ordered = applied.flatMap(({ orderedTopics }) => orderedTopics)
       pushAll(notes, firstFew(await ensureQueueLists(this.#context.cluster, ordered)))
       await applyModuleChanges(this.moduleChanges, this.appliedModuleChanges)
+      applied = await this.#each(applied, changeCaller)
     } catch (error) {
       if (!(error instanceof MqError) || !this.#hasApplied) throw error
       return { notes, failure: error.message }
     }
     // Change users on slaves and NameServers last: earlier steps need NameServers that accept the caller's old secret.
-    if (applied.length > 0) await applyAll(this.plans.filter(({ isUsersOnly }) => isUsersOnly))
+    const others = applied.length > 0 ? this.plans.filter(({ isUsersOnly }) => isUsersOnly) : []
+    pushAll(applied, await this.#each(others, (plan) => apply(plan).then(() => changeCaller(plan))))
     await this.#servers?.awaitSlaves()
     if (!this.#hasApplied) this.#servers?.markLaggingAsMissed()
     return { notes, failure: this.#servers?.failure(applied.map(({ broker }) => broker)) }
+  }
+
+  /** @returns the plans for which the work has succeeded */
+  async #each(
+    plans: readonly BrokerPlan[],
+    work: (plan: BrokerPlan) => Promise<void>,
+  ): Promise<BrokerPlan[]> {
+    const done: BrokerPlan[] = []
+    for (const plan of plans)
+      try {
+        await work(plan)
+        done.push(plan)
+      } catch (error) {
+        this.#recordServerFailure(plan.broker, error)
+      }
+    return done
   }
 
   get #hasApplied(): boolean {

@@ -6,6 +6,7 @@ import { PASSWORD_PLACEHOLDER } from '../../../admin/cluster-file/file-changes.t
 import type { YamlValue } from '../../../admin/formats/yaml/yaml-value.ts'
 import type { ClusterContext, ModuleParts } from '../../../admin/verb.ts'
 import { checkRuleFilter } from '../../../auth/mqtt-filter.ts'
+import { MqError } from '../../../base/errors.ts'
 import { groupedBy, pushAll } from '../../../base/lists.ts'
 import { allPages } from '../../amqp/admin/commands/all-pages.ts'
 import type { VhostPage } from '../../amqp/model/types/vhost-reports.ts'
@@ -36,8 +37,7 @@ export const deviceParts: ModuleParts<'devices' | 'deviceRules'> = {
 
   async fetch(context, choice) {
     const [broker] = await mqttMasters(context, choice)
-    const { rules = [], users = [] } =
-      (broker && (await fetchDevices(context, broker).catch(ignoreUnsupported))) ?? {}
+    const { rules = [], users = [] } = (broker && (await fetchIfUsed(context, broker))) ?? {}
     const lines = [...groupedBy(rules, ({ clients }) => clients)].map(([clients, own]) => [
       clients,
       own.map(ruleLine),
@@ -77,8 +77,19 @@ async function fetchDevices({ cluster }: ClusterContext, { address }: BrokerAddr
   return { users: users.items.map(({ username }) => username), rules: rules.items }
 }
 
-function ignoreUnsupported(error: unknown): undefined {
-  if (!isUnsupportedRequest(error)) throw error
+/** Undefined if the broker knows no devices, or has no MQTT port and does not show them to this user. */
+async function fetchIfUsed(context: ClusterContext, broker: BrokerAddress): Promise<Devices | undefined> {
+  try {
+    return await fetchDevices(context, broker)
+  } catch (error) {
+    const isHidden = error instanceof MqError && error.kind === 'noPermission'
+    if (
+      isUnsupportedRequest(error) ||
+      (isHidden && !(await context.dialects.protocolsAt(broker.address))?.includes('mqtt'))
+    )
+      return undefined
+    throw error
+  }
 }
 
 function userChanges(

@@ -4,10 +4,11 @@ import type { ModuleChange } from '../../../../admin/cluster-file/change.ts'
 import type { ClusterContext, ModuleParts, VerbContext } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { pushAll } from '../../../../base/lists.ts'
+import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
 import { type DefinitionEntry, ENTRY_KINDS } from '../../model/types/definition-entry.ts'
 import { isEqual, type Table } from '../../model/types/table.ts'
-import type { VhostPage } from '../../model/types/vhost-reports.ts'
+import type { QueueReport, VhostPage } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
 import { allPages } from '../commands/all-pages.ts'
 import { hostsAddress, hostsEntry } from '../commands/vhost-calls.ts'
@@ -33,8 +34,10 @@ export const vhostParts: ModuleParts<'vhosts' | 'userTags'> = {
     try {
       return filePartsOf([...(await fetchEntries(context, address, choice)).values()])
     } catch (error) {
-      if (!isUnsupportedRequest(error)) throw error
-      if (!(await usesVhosts(context, address))) return {}
+      const isOld = isUnsupportedRequest(error)
+      if (!isOld && !(error instanceof MqError && error.kind === 'noPermission')) throw error
+      if (!(await hasQueues(context, address))) return {}
+      if (!isOld) throw error
       throw new MqError('notSupported', 'the broker is older than 0.13.0. Use ternmq definitions export')
     }
   },
@@ -64,6 +67,8 @@ export const vhostParts: ModuleParts<'vhosts' | 'userTags'> = {
         ? [{ ...entry, before: entry.fields, now: undefined }]
         : [],
     )
+    const kept = deletions.find(({ fields, kind }) => kind === 'vhost' && fields.protected_from_deletion)
+    if (kept) throw vhosts.error(`lacks ${kept.vhost}, which is protected from deletion`)
     const byKind = (one: DefinitionEntry, other: DefinitionEntry): number =>
       ENTRY_KINDS.indexOf(one.kind) - ENTRY_KINDS.indexOf(other.kind)
     return [...puts.sort(byKind), ...deletions.sort(byKind).reverse()].map(changeOf)
@@ -95,14 +100,10 @@ async function fetchEntries(
   return entries
 }
 
-async function usesVhosts({ cluster }: ClusterContext, address: string): Promise<boolean> {
+async function hasQueues({ cluster }: ClusterContext, address: string): Promise<boolean> {
   try {
-    const { items } = await allPages<VhostPage<{ queues?: number }>>(
-      cluster,
-      address,
-      amqpCalls.TERN_LIST_VHOSTS,
-    )
-    return items.length > 1 || items.some(({ queues }) => queues)
+    const { body } = await cluster.broker(address, amqpCalls.TERN_REPORT_QUEUES)
+    return decodeJsonReport<QueueReport>(body).queueCount > 0
   } catch (error) {
     if (isUnsupportedRequest(error)) return false
     throw error
