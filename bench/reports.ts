@@ -1,31 +1,38 @@
 // Measures the CPU time of the summaries that the dashboard refreshes, with 10,000 topics, 50,000 queues and
 // 2,000 groups that have offsets in all of them. The caller runs in this process, as it does in a broker
-// that serves the dashboard.
+// that serves the dashboard. The overview is measured last, with 10,000 AMQP queues and 100,000 offline MQTT sessions
+// added, of which each has a message.
 
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { connectAsync } from 'mqtt'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import type { ApiVerb } from '#ternmq/admin/calls/offers.ts'
 import { mapConcurrently } from '#ternmq/admin/cluster/many-requests.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
+import { amqpCalls } from '#ternmq/modules/amqp/admin/calls.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { loadModuleTools } from '#ternmq/server/offers.ts'
 import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
+import { freePorts } from '../test/harness/free-ports.ts'
 import { expectCount, GrownServer, topicOf } from './growth/grown-server.ts'
+import { poll } from './peer/interruption.ts'
 import { runProgram } from './peer/server-processes.ts'
 
 const [TOPICS, QUEUES, GROUPS] = [10_000, 5, 2000]
+const [AMQP_QUEUES, SESSIONS] = [10_000, 100_000]
 const REPEATS = 10
 const CPU_MS_MAX = 300
 
-/** The verbs with the number of their rows. */
+/** The verbs with the number of their rows. That of the overview is its backlog without the topics. */
 const VERBS = [
   ['group summary', GROUPS],
   ['topic summary', TOPICS],
   ['cluster problems', 20],
+  ['cluster overview', AMQP_QUEUES + SESSIONS],
 ] as const
 
 const help = `npm run bench -- reports [options]
@@ -48,14 +55,18 @@ async function main(): Promise<void> {
   const used = Number(options.used)
   if (!Number.isInteger(used) || used < 20 || used > TOPICS)
     throw new RangeError(`--used must be from 20 to ${TOPICS}, got "${options.used}"`)
-  const server = await GrownServer.start(options['store-dir'])
+  const { broker: mqttPort, http: amqpPort } = await freePorts()
+  const flags = ['--mqtt-listen-port', String(mqttPort), '--amqp-listen-port', String(amqpPort)]
+  const server = await GrownServer.start(options['store-dir'], flags)
   await fill(server, used)
   await using client = await connect({ namesrv: server.namesrv })
   process.stdout.write(
     '| verb | first call: broker + caller, CPU ms | later calls | slowest other request, ms |\n|---|---|---|---|\n',
   )
   for (const [words, rowCount] of VERBS) {
-    const call = (): Promise<void> => run(client, words, rowCount)
+    const isOverview = words === 'cluster overview'
+    if (isOverview) await fillOthers(server, mqttPort)
+    const call = (): Promise<void> => run(client, words, rowCount + (isOverview ? used * QUEUES : 0))
     const [first, later] = [await cpuOf(server, call, 1), await cpuOf(server, call, REPEATS)]
     const slowestMs = await slowestRequestMs(server, words)
     process.stdout.write(
@@ -89,6 +100,35 @@ async function fill(server: GrownServer, used: number): Promise<void> {
   })
 }
 
+async function fillOthers(server: GrownServer, mqttPort: number): Promise<void> {
+  const names = (length: number): string[] => Array.from({ length }, (_, index) => `grown-${index}`)
+  await mapConcurrently(names(AMQP_QUEUES), async (queue) => {
+    await server.ask(amqpCalls.TERN_CREATE_QUEUE.code, { vhost: '/', queue })
+    await server.ask(amqpCalls.TERN_CREATE_BINDING.code, {
+      vhost: '/',
+      exchange: 'amq.fanout',
+      destination: queue,
+      kind: 'queue',
+    })
+  })
+  await server.command('exchange', 'send', 'amq.fanout', 'x')
+  await mapConcurrently(names(SESSIONS), async (clientId) => {
+    const device = await connectAsync(`mqtt://127.0.0.1:${mqttPort}`, {
+      clientId,
+      clean: false,
+      reconnectPeriod: 0,
+    })
+    await device.subscribeAsync('all', { qos: 1 })
+    await device.endAsync()
+  })
+  await server.command('mqtt', 'send', 'all', 'x')
+  const hasAll = async (): Promise<boolean> =>
+    !(
+      await server.command('session', 'list', '--sort', 'backlog', '--skip', String(SESSIONS - 1), '--json')
+    ).match(/"backlog": ?0/)
+  await poll(hasAll, { what: 'the message in all sessions', withinMs: 120_000, everyMs: 1000 })
+}
+
 async function run(client: Client, words: string, rowCount: number): Promise<void> {
   const { signal } = new AbortController()
   const context = {
@@ -102,7 +142,7 @@ async function run(client: Client, words: string, rowCount: number): Promise<voi
   }
   const result = await callVerb(callOf(offerNamed(words) as ApiVerb, {}), context)
   const rows = (result.rows ?? []).filter(({ group, topic }) => String(group ?? topic).startsWith('grown-'))
-  expectCount(`rows of ${words}`, rows.length, rowCount)
+  expectCount(`rows of ${words}`, Number(result.record?.backlog ?? rows.length), rowCount)
   JSON.stringify(result)
 }
 

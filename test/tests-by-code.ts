@@ -77,6 +77,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'TERN_DELETE_BINDING',
     'TERN_REPORT_QUEUES',
   ],
+  'test/e2e/overview.test.ts': ['TERN_REPORT_DESTINATIONS', 'TERN_REPORT_TROUBLES'],
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
   'test/e2e/kafka/dialects.test.ts': ['TERN_GET_PROTOCOLS'],
   'test/e2e/kafka/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],

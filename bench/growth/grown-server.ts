@@ -35,9 +35,13 @@ export class GrownServer {
     this.connection = connection
   }
 
-  static async start(storeParent: string): Promise<GrownServer> {
+  static async start(storeParent: string, flags: readonly string[] = []): Promise<GrownServer> {
     const plan = await ternmqPlan({ storeParent, flushDiskType: 'ASYNC_FLUSH', ternmqCommand: undefined })
-    const server = await MeasuredServer.start(plan)
+    const [command] = plan.commands
+    const server = await MeasuredServer.start({
+      ...plan,
+      commands: [{ ...command, argv: [...command.argv, ...flags] }],
+    })
     const port = await server.brokerPort()
     return new GrownServer(server, storeParent, port, await Remoting.open(port))
   }

@@ -16,6 +16,7 @@ import type { AlertSettings } from './alert-settings.ts'
 import { type AlertRules, AlertTracker } from './alert-tracker.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
 import { catalogueReadings } from './catalogue-readings.ts'
+import { destinationReadings } from './destination-readings.ts'
 import { GROUP_KINDS, groupReadings } from './group-readings.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
 import { type AlertNotice, type AlertOrigin, firingNoticeOf, resolvedNoticeOf } from './notice.ts'
@@ -197,6 +198,7 @@ async function* groupAndClusterReadings(
     yield groupReadings(address, report, config)
   const features: readonly AlertFeature[] = broker.features
   for (const feature of features) if (feature.alertReadings) yield* feature.alertReadings(config)
+  yield await destinationReadings(broker)
   yield await catalogueReadings(broker.catalogue, broker.alerts.open)
 }
 

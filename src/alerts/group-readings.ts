@@ -1,13 +1,19 @@
 import type { BrokerAddress } from '../admin/cluster/servers.ts'
 import { ternmqCommand } from '../admin/output/shell-words.ts'
-import { deadLetterProblems, noMembersProblems, unreadText } from '../admin/reports/group-problems.ts'
+import {
+  backlogProblems,
+  deadLetterProblems,
+  noMembersProblems,
+  unreadText,
+} from '../admin/reports/group-problems.ts'
 import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
+import { STUCK_MS } from '../protocol/model/destinations.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import { type AlertReading, ratioOf, stateBelowLimit } from './reading.ts'
+import { type AlertReading, ratioOf, readingsOf, stateBelowLimit } from './reading.ts'
 
-export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadLetters']
+export const GROUP_KINDS: readonly AlertKind[] = ['stuck', 'noMembers', 'backlog', 'deadLetters']
 
 type Limits = Pick<AlertSettings, 'alertBacklogMessages' | 'alertBacklogAgeMs' | 'alertDeadLetters'>
 
@@ -16,6 +22,7 @@ export function groupReadings(broker: BrokerAddress, report: GroupReport, limits
   const subject = report.group
   const summary = summaryOf(subject, [{ broker, report }])
   return [
+    ...readingsOf(['stuck'], subject, backlogProblems(summary, STUCK_MS, [])),
     { kind: 'noMembers', subject, state: membersState(summary) },
     { kind: 'backlog', subject, state: backlogState(summary, limits) },
     { kind: 'deadLetters', subject, state: deadLetterState(summary, limits.alertDeadLetters) },

@@ -45,7 +45,7 @@ export function readingsOf(
     const problem = problems.find((each) => each.kind === kind)
     if (!problem) return { kind, subject, state: 'fine' }
     const { command, count: value, finding, severity } = problem
-    const unit = kind === 'blockedPublishers' ? 'connections' : 'messages'
+    const unit = kind === 'blockedPublishers' || kind === 'takeovers' ? 'connections' : 'messages'
     return { kind, subject, state: { severity, ...(value && { value, limit: 1, unit }), finding, command } }
   })
 }

@@ -36,7 +36,7 @@ async function findNames(visitor: Visitor): Promise<void> {
     await visitor.rows('All topics', TOPIC).filter({ hasText: GROUP }).waitFor()
   }
   await visitor.page.keyboard.press('Control+K')
-  await visitor.dialog.getByLabel('Page, topic or group').fill(TOPIC)
+  await visitor.dialog.getByLabel(/^Page, topic/).fill(TOPIC)
   await visitor.click(`${TOPIC} Topic`)
 }
 

@@ -16,6 +16,7 @@ import { historyTasks } from './history-tasks.ts'
 import { incidentTasks } from './incident-tasks.ts'
 import { kafkaTasks } from './kafka-tasks.ts'
 import { mqttTasks } from './mqtt-tasks.ts'
+import { onCallTasks } from './on-call-tasks.ts'
 import { pictures } from './pictures.ts'
 import { promises } from './promises.ts'
 import { type Scene, type SceneOptions, startScene } from './scene.ts'
@@ -34,6 +35,7 @@ const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
     ...deadLetterTasks,
     ...schemaTasks,
     ...mqttTasks,
+    ...onCallTasks,
     ...historyTasks,
     ...clusterTasks,
     ...allPages,

@@ -231,6 +231,7 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
       topic,
       group,
       key: 'k',
+      contains: 'o',
       user: 'shop',
       resource: 'Topic:orders',
       action: 'Pub',

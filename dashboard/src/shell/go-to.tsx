@@ -1,7 +1,9 @@
 import { Button, NavLink, Stack, Text, TextInput } from '@mantine/core'
-import { useHotkeys } from '@mantine/hooks'
+import { useDebouncedValue, useHotkeys } from '@mantine/hooks'
 import { Search } from 'lucide-react'
 import { type ReactNode, useState } from 'react'
+import { useVerb } from '../api/queries.ts'
+import { type DestinationName, kindText, nameText, placeOf } from '../parts/destinations.tsx'
 import { useDialogs } from '../parts/dialog.tsx'
 import { Form } from '../parts/form.tsx'
 import { matchingNames, useNames } from '../parts/name-input.tsx'
@@ -10,6 +12,8 @@ import { sections } from './pages.ts'
 import { hrefOf } from './route.ts'
 
 const NAMES_MAX = 5
+const FOUND_MAX = 20
+const TYPING_PAUSE_MS = 150
 
 interface Target {
   readonly label: string
@@ -17,7 +21,7 @@ interface Target {
   readonly href: string
 }
 
-/** Opens a page, topic or group by its name. */
+/** Opens a page, topic, group, queue, exchange or session by its name. */
 export function GoTo(): ReactNode {
   const dialogs = useDialogs()
   const open = (): void => dialogs.open({ title: t('Go to'), content: <Targets /> })
@@ -41,6 +45,14 @@ function Targets(): ReactNode {
   const [text, setText] = useState('')
   const wanted = text.trim()
   const [topics, groups] = [useNames('topic', wanted), useNames('group', wanted)]
+  const [contains] = useDebouncedValue(wanted, TYPING_PAUSE_MS)
+  const search = useVerb<DestinationName>(
+    'cluster search',
+    { contains, max: FOUND_MAX },
+    { refreshMs: false, isEnabled: contains !== '' },
+  )
+  const isSearching = contains !== wanted || search.isLoading
+  const found = (isSearching ? undefined : search.data?.rows)?.filter(({ kind }) => kind !== 'topic') ?? []
   // a user who may not list names can still open those that it knows
   const namesOf = (all: readonly string[] | undefined): readonly string[] =>
     wanted === '' ? [] : matchingNames(all ?? [wanted], wanted).slice(0, NAMES_MAX)
@@ -50,6 +62,11 @@ function Targets(): ReactNode {
       .filter(({ label }) => label.toLowerCase().includes(wanted.toLowerCase())),
     ...namesOf(topics).map((name) => ({ label: name, kind: t('Topic'), href: hrefOf('topic', { name }) })),
     ...namesOf(groups).map((name) => ({ label: name, kind: t('Group'), href: hrefOf('group', { name }) })),
+    ...found.map((each) => ({
+      label: nameText(each),
+      kind: kindText(each),
+      href: hrefOf(placeOf(each).page, placeOf(each).params),
+    })),
   ]
   // the closest match first, which Enter opens
   if (wanted !== '') targets.sort((one, other) => one.label.length - other.label.length)
@@ -63,7 +80,7 @@ function Targets(): ReactNode {
     >
       <TextInput
         data-autofocus
-        label={t('Page, topic or group')}
+        label={t('Page, topic, group, queue, exchange or device')}
         value={text}
         onChange={({ target }) => setText(target.value)}
       />
@@ -81,7 +98,7 @@ function Targets(): ReactNode {
             }
           />
         ))}
-        {targets.length === 0 && <Text size="sm">{t('Nothing matches.')}</Text>}
+        {targets.length === 0 && !isSearching && <Text size="sm">{t('Nothing matches.')}</Text>}
       </Stack>
     </Form>
   )

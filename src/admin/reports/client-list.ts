@@ -5,7 +5,7 @@ import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../proto
 import { SystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { timeCells } from '../output/rows.ts'
-import type { Row } from '../verb.ts'
+import { JsonOnly, type Row } from '../verb.ts'
 import { groupReportsAt } from './broker-reports.ts'
 import { byName, type FromBroker, maxOf } from './merge.ts'
 import { type ReportingCluster, type ReportScope, unlessRefused } from './reporting-cluster.ts'
@@ -21,9 +21,11 @@ export async function clientRows(survey: ReportingCluster, scope: ReportScope): 
   })
   return byName(parts, ({ client, group, kind }) => `${client} ${kind} ${group}`).map(([, placed]) => {
     const [{ report }] = placed as [FromBroker<ListedClient>]
-    const { address, client, group, kind, language, protocol, version } = report
+    const { address, client, group, kind, language, library, protocol, user, uses = [], version } = report
     return {
-      ...{ client, kind, group, address, language, version, protocol },
+      ...{ client, kind, group, address, language, version, protocol, user, library },
+      uses: uses.map(({ kind, name }) => `${kind} ${name}`).join(', ') || undefined,
+      useList: new JsonOnly(uses),
       brokers: placed.map(({ broker }) => broker.brokerName).join(', '),
       ...timeCells('lastHeartbeat', maxOf(placed.map((each) => each.report.heartbeatMs)) ?? 0, survey.clock),
     }

@@ -7,6 +7,7 @@ import { blockedQueuesOfGroup } from '../groups/blocked-queues.ts'
 import type { ModuleTools } from '../verb.ts'
 import { brokerProblems, namesrvProblems, parkedMessageProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
+import { destinationProblemsAt } from './destination-problems.ts'
 import { differenceProblems } from './difference-problems.ts'
 import { groupHealthOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
@@ -39,6 +40,7 @@ export async function clusterProblems(
     survey
       .collect(choice, async (each) => {
         const problems = await parkedMessageProblems(survey, each)
+        pushAll(problems, (await destinationProblemsAt(survey, each, stuckMs)) ?? [])
         for (const tools of modules) pushAll(problems, (await tools.problems?.(survey, each)) ?? [])
         return problems
       })

@@ -1,14 +1,15 @@
 import type { Backlog, GroupReport, MemberReport } from '../../protocol/body/reports.ts'
+import { STUCK_MS } from '../../protocol/model/destinations.ts'
 import { integer, type Option } from '../option.ts'
 
 /** A group counts as behind only if an unread message is this old, because clients commit offsets only every 5 s. */
-const BEHIND_MS = 10_000
+export const BEHIND_MS = 10_000
 
 /** A member counts as slow if it is this many times further behind than the others. */
 const SLOW_FACTOR = 4
 
 export const stuckSecondsOption: Option<number> = integer(
-  60,
+  STUCK_MS / 1000,
   { min: 0, max: 86_400 },
   'a group is stuck if one of its queues has unread messages and the same offset for so long',
 )
@@ -65,7 +66,7 @@ export function inconsistentTopics(members: readonly MemberReport[]): string[] {
 }
 
 /** The age of the oldest unread message in seconds, for a table cell. */
-export function lagSecondsOf({ ageMs }: Backlog): number | undefined {
+export function lagSecondsOf({ ageMs }: Pick<Backlog, 'ageMs'>): number | undefined {
   return ageMs === undefined ? undefined : Math.floor(ageMs / 1000)
 }
 

@@ -27,7 +27,12 @@ export function groupProblems(
   ]
 }
 
-function backlogProblems(summary: GroupSummary, stuckMs: number, holds: readonly BlockedQueue[]): Problem[] {
+/** Reports a group that is stuck or disabled. */
+export function backlogProblems(
+  summary: GroupSummary,
+  stuckMs: number,
+  holds: readonly BlockedQueue[],
+): Problem[] {
   const { group, lag = 0 } = summary
   const state = groupHealthOf(summary, stuckMs)
   if (lag === 0 || (state !== 'disabled' && state !== 'stuck')) return []
@@ -64,7 +69,7 @@ function findStuckQueue(
   summary: GroupSummary,
   topic: string | undefined,
   stuckMs: number,
-): Pick<Problem, 'severity' | 'finding' | 'broker' | 'queue'> {
+): Pick<Problem, 'severity' | 'finding' | 'broker' | 'queue' | 'client'> {
   const queues = queuesOf(summary).filter((each) => !isRetryTopic(each.topic))
   const stalled = queues.filter(({ lag, stalledMs = -1 }) => lag && stalledMs >= stuckMs)
   const first = stalled.find((each) => each.topic === topic && each.stalledMs === summary.stalledMs)
@@ -72,11 +77,18 @@ function findStuckQueue(
   const where = first ? `queue ${first.queue} of ${topic} on ${first.broker}` : `a queue of ${topic}`
   const sentences = [
     `Group ${summary.group} has made no progress in ${where} for ${spanText(summary.stalledMs ?? 0)}, and has ${unreadText(summary)}.`,
+    first?.client && `The queue belongs to member ${first.client}.`,
     stalled.length > 1 && `It stands still in ${countText(stalled.length, 'queue')}.`,
     isMoving && 'It makes progress in other queues.',
   ]
   const finding = sentences.filter(Boolean).join(' ')
-  return { severity: isMoving ? 'warning' : 'critical', broker: first?.broker, queue: first?.queue, finding }
+  return {
+    severity: isMoving ? 'warning' : 'critical',
+    broker: first?.broker,
+    queue: first?.queue,
+    ...(first?.client && { client: first.client }),
+    finding,
+  }
 }
 
 function unsubscribedProblems({ group, parts }: GroupSummary): Problem[] {

@@ -1,5 +1,5 @@
 import { decodeJsonReport } from '../../protocol/body/json-report.ts'
-import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
+import { type BrokerAddress, type Cluster, type Fields, isMaster } from '../cluster/cluster.ts'
 import type { RequestId } from '../cluster/servers.ts'
 import { isUnsupportedRequest } from './reporting-cluster.ts'
 
@@ -8,10 +8,11 @@ export async function masterReportOf<Report>(
   cluster: Cluster,
   broker: BrokerAddress,
   code: RequestId,
+  fields?: Fields,
 ): Promise<Report | undefined> {
   if (!isMaster(broker)) return undefined
   try {
-    return decodeJsonReport((await cluster.broker(broker.address, code)).body)
+    return decodeJsonReport((await cluster.broker(broker.address, code, fields)).body)
   } catch (error) {
     if (isUnsupportedRequest(error)) return undefined
     throw error

@@ -16,6 +16,8 @@ export const problemKinds = [
   'disk',
   'memory',
   'stuck',
+  'stuckConsumer',
+  'stuckSession',
   'noMembers',
   'unsubscribed',
   'contradiction',
@@ -38,6 +40,8 @@ export const problemKinds = [
   'groupDisabled',
   'missingGrant',
   'droppedMessages',
+  'unroutable',
+  'takeovers',
   'noConsumers',
   'deadLetters',
   'parkedTransactions',
@@ -57,6 +61,9 @@ export type Problem = {
   readonly vhost?: string | undefined
   /** The name of an AMQP or JMS queue in the virtual host. The field `queue` is for a topic queue. */
   readonly queueName?: string | undefined
+  readonly exchange?: string | undefined
+  /** The client id of an MQTT session. */
+  readonly session?: string | undefined
   readonly address?: string | undefined
   readonly client?: string | undefined
   readonly user?: string | undefined

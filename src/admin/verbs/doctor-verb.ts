@@ -13,6 +13,7 @@ import {
 } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkCatalogue } from '../doctor/catalogue-checks.ts'
+import { checkDestinations } from '../doctor/destination-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkIdentity } from '../doctor/identity-checks.ts'
 import {
@@ -195,11 +196,9 @@ async function checkRegisteredBroker(
   }
 }
 
-async function checkMaster(
-  { cluster, modules }: VerbContext,
-  broker: BrokerWithInfo,
-  report: Report,
-): Promise<void> {
+async function checkMaster(context: VerbContext, broker: BrokerWithInfo, report: Report): Promise<void> {
+  const { cluster, modules } = context
   await checkRetention(cluster, broker, report)
   for (const tools of await modules()) await tools.checkMaster?.(cluster, broker, report)
+  await checkDestinations(context, broker, report)
 }

@@ -42,7 +42,17 @@ const list = verb('delay', 'list', {
         ...timeCells('due', dueMs, context.clock),
         ...timeCells('stored', storedMs, context.clock),
       }))
-    const columns = ['broker', 'topic', 'id', 'tag', 'keys', 'due', 'stored', 'kind']
+    const columns = [
+      'broker',
+      'topic',
+      ...exchangeColumns(rows),
+      'id',
+      'tag',
+      'keys',
+      'due',
+      'stored',
+      'kind',
+    ]
     return { ...table(rows, columns), spare: ['stored', 'id', 'broker', 'tag', 'kind'] }
   },
 })
@@ -61,9 +71,13 @@ const summary = verb('delay', 'summary', {
         ...entry,
         ...timeCells('nextDue', nextDueMs ?? 0, context.clock),
       }))
-    return table(rows, ['broker', 'kind', 'level', 'topic', 'pending', 'nextDue'])
+    return table(rows, ['broker', 'kind', 'level', 'topic', ...exchangeColumns(rows), 'pending', 'nextDue'])
   },
 })
+
+function exchangeColumns(rows: readonly Row[]): string[] {
+  return rows.some(({ exchange }) => exchange !== undefined) ? ['vhost', 'exchange'] : []
+}
 
 const pending = verb('transaction', 'pending', {
   about:

@@ -1,4 +1,5 @@
 import { mismatchAdvice } from '../../protocol/body/consumer-connection.ts'
+import { LISTED_DEVICES_MAX } from '../../protocol/model/listed-client.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { blockedQueuesOfGroup, CONSUMERS_WAIT_TEXT, warnOfBlockedQueues } from '../groups/blocked-queues.ts'
 import { flag, required, text } from '../option.ts'
@@ -309,11 +310,25 @@ const clientList = verb('client', 'list', {
     paging: 'skip',
   },
   async run(context, input) {
-    const columns = ['client', 'kind', 'group', 'address', 'language', 'version', 'protocol', 'lastHeartbeat']
-    return {
-      ...table(await clientRows(new ReportingCluster(context), input), columns),
-      spare: ['lastHeartbeat', 'protocol', 'version', 'address'],
-    }
+    const rows = await clientRows(new ReportingCluster(context), input)
+    const known = ['user', 'uses', 'library'].filter((name) => rows.some((row) => row[name] !== undefined))
+    const columns = [
+      'client',
+      'kind',
+      'group',
+      'address',
+      ...known,
+      'language',
+      'version',
+      'protocol',
+      'lastHeartbeat',
+    ]
+    const isCut = rows.filter(({ protocol }) => protocol === 'mqtt').length >= LISTED_DEVICES_MAX
+    if (isCut)
+      context.warn(
+        `only ${LISTED_DEVICES_MAX} MQTT clients of a broker are listed. The list of sessions has all`,
+      )
+    return { ...table(rows, columns), spare: ['lastHeartbeat', 'protocol', 'version', 'address', 'library'] }
   },
 })
 

@@ -17,6 +17,9 @@ import { filterOf, filterOptions } from '../messages/message-filter.ts'
 import { lineOf, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, optionalInteger, required, text, timeMs, timeOption } from '../option.ts'
+import { destinationReports, overviewOf } from '../reports/overview.ts'
+import { totalsText } from '../reports/overview-rows.ts'
+import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { topicEndsAt } from '../topics/topic-ends.ts'
 import { vhostOption, withVariants } from '../variants.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -74,12 +77,12 @@ const tailVerb = verb('', 'tail', {
 })
 
 const topVerb = verb('', 'top', {
-  about: 'show rates of brokers and their busiest topics until q or Ctrl+C',
+  about: 'show rates of brokers and their busiest topics and queues until q or Ctrl+C',
   empty: 'No topics exist.',
   options: {
     intervalSeconds: integer(2, { min: 1, max: 3600, unit: 's' }, 'seconds between two updates'),
     times: optionalInteger(COUNT_RANGE, 'stop after this many updates'),
-    topics: integer(15, { min: 1, max: 1000 }, 'number of topics'),
+    topics: integer(15, { min: 1, max: 1000 }, 'number of topics, and of queues and sessions'),
   },
   async run(context, { intervalSeconds, times, topics }) {
     const shown = { count: topics, hidden: await systemTopics(context.cluster) }
@@ -90,15 +93,27 @@ const topVerb = verb('', 'top', {
       while (updates !== times) {
         await pause(context, intervalSeconds * 1000)
         if (context.signal.aborted) break
-        const now = await fetchTopicEndOffsets(context, shown)
+        const survey = new ReportingCluster(context)
+        const now = await fetchTopicEndOffsets({ cluster: survey, clock: context.clock }, shown)
         const rows = busiestTopicRows(before, now, topics)
         await context.spelling.loadFor(
           'topic',
           rows.map(({ topic }) => topic),
         )
+        const others = await otherDestinations(survey, topics)
+        const columns = ['topic', 'in/s', 'end', ...(others.rows.length > 0 ? ['backlog'] : [])]
+        const all = [...rows, ...others.rows]
         context.redraw({
-          ...table(rows, ['topic', 'in/s', 'end'], await brokerLines(context)),
-          shown: { end: { heading: 'messages' } },
+          ...table(
+            all.sort((one, other) => Number(other['in/s'] ?? 0) - Number(one['in/s'] ?? 0)),
+            columns,
+            [...(await brokerLines(survey)), ...others.lines],
+          ),
+          jsonRows: rows,
+          shown: {
+            end: { heading: 'messages' },
+            ...(others.rows.length > 0 && { topic: { heading: 'name' } }),
+          },
         })
         if (++updates !== times) context.notify('Press q to quit.')
         before = now
@@ -152,7 +167,7 @@ interface TopicEndOffsets {
 }
 
 async function fetchTopicEndOffsets(
-  { cluster, clock }: VerbContext,
+  { cluster, clock }: Pick<VerbContext, 'cluster' | 'clock'>,
   { count, hidden }: { readonly count: number; readonly hidden: ReadonlySet<string> },
 ): Promise<TopicEndOffsets> {
   const byTopic = new Map<string, number>()
@@ -175,7 +190,26 @@ function busiestTopicRows(before: TopicEndOffsets, now: TopicEndOffsets, count: 
     .map((row) => ({ ...row, inPerSecond: new JsonOnly(row['in/s']) }))
 }
 
-async function brokerLines({ cluster }: VerbContext): Promise<string[]> {
+/** The busiest queues and sessions, and the totals of the overview. Empty if no broker reports them. */
+async function otherDestinations(
+  survey: ReportingCluster,
+  max: number,
+): Promise<{ rows: Row[]; lines: string[] }> {
+  const parts = await destinationReports(survey, { max })
+  if (parts.every(({ reports }) => reports.length === 0)) return { rows: [], lines: [] }
+  const { top, totals } = await overviewOf(survey, { max }, parts)
+  const rows = top
+    .filter(({ broker }) => broker !== undefined)
+    .toSorted((one, other) => (other.inPerSecond ?? 0) - (one.inPerSecond ?? 0))
+    .slice(0, max)
+    .map(({ backlog, inPerSecond, kind, name, vhost = '/' }) => ({
+      topic: `${kind} ${name}${vhost === '/' ? '' : ` in ${vhost}`}`,
+      ...{ 'in/s': inPerSecond && Math.round(inPerSecond), backlog },
+    }))
+  return { rows, lines: [totalsText(totals)] }
+}
+
+async function brokerLines(cluster: Cluster): Promise<string[]> {
   const brokers = await cluster.readableBrokers()
   return Promise.all(
     brokers.map(
@@ -189,9 +223,10 @@ async function brokerLines({ cluster }: VerbContext): Promise<string[]> {
 async function ratesText(cluster: Cluster, address: string): Promise<string> {
   try {
     const info = await extendedInfo(cluster, address)
-    const [inTps, outTps] = ['putTps', 'getTransferredTps'].map((name) =>
-      Math.round(Number(info.get(name)?.split(' ')[0] ?? 0)),
-    )
+    const [inTps, outTps] = [
+      info.get('allInTps') ?? info.get('putTps'),
+      info.get('allOutTps') ?? info.get('getTransferredTps'),
+    ].map((rates = '0') => Math.round(Number.parseFloat(rates)))
     const diskPercent = Math.round(Number(info.get('commitLogDiskRatio') ?? 0) * 100)
     const clients = clientCountsText(info)
     return `in ${inTps}/s, out ${outTps}/s, disk ${diskPercent} %${clients && `, clients: ${clients}`}`

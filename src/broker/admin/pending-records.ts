@@ -23,11 +23,16 @@ export class PendingRecords {
   readonly #marks: DeletionMarks
   readonly #slices: WorkSlices
   readonly #permit: ReadPermit | undefined
+  readonly #showsTime: ((topic: string) => boolean) | undefined
   #remainingCount: number
   #remainingBytes = READ_BYTES_MAX
 
-  /** @param permit the caller's read permissions. Default: no record is hidden */
-  constructor(broker: Broker, countMax: number, permit?: ReadPermit) {
+  /**
+   * @param permit the caller's read permissions. Default: no record is hidden
+   * @param showsTime whether the hidden records for a topic are listed, with only their times
+   */
+  constructor(broker: Broker, countMax: number, permit?: ReadPermit, showsTime?: (topic: string) => boolean) {
+    this.#showsTime = showsTime
     this.#permit = permit
     this.#broker = broker
     this.#marks = new DeletionMarks(broker.store)
@@ -50,10 +55,13 @@ export class PendingRecords {
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     if (this.#marks.isWaitingObsolete(physicalOffset, properties)) return undefined
-    if (this.#permit && isHiddenCopy(this.#broker.retryOwners, this.#permit, bytes)) return undefined
-    const textOf = (name: string): string => (properties.optionalText(name) ?? '').slice(0, TEXT_LENGTH_MAX)
+    const topic = properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
+    const isHidden = this.#permit && isHiddenCopy(this.#broker.retryOwners, this.#permit, bytes)
+    if (isHidden && !this.#showsTime?.(topic)) return undefined
+    const textOf = (name: string): string =>
+      isHidden ? '' : (properties.optionalText(name) ?? '').slice(0, TEXT_LENGTH_MAX)
     return {
-      topic: properties.optionalText(PropertyName.REAL_TOPIC) ?? '',
+      topic,
       id: textOf(PropertyName.UNIQ_KEY),
       tag: textOf(PropertyName.TAGS),
       keys: textOf(PropertyName.KEYS),

@@ -349,3 +349,14 @@ function durationText(ms: number): string {
   ]
   return `[ ${days} days, ${hours} hours, ${minutes} minutes, ${seconds % 60} seconds ]`
 }
+
+/** The message counts and rates of all protocols. RocketMQ's fields, such as `putTps`, cover only topics. */
+export function trafficInfoOf({ counters }: Pick<Broker, 'counters'>): Record<string, string> {
+  const [counts, rates] = [counters.ofAllProtocols(), counters.ratesOfAllProtocols()]
+  return {
+    allInTotal: String(counts.inCount),
+    allOutTotal: String(counts.outCount),
+    allInTps: rates.inCount.toFixed(2),
+    allOutTps: rates.outCount.toFixed(2),
+  }
+}

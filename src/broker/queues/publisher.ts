@@ -220,6 +220,7 @@ export class Publisher {
       edits.add(queue, list, id, message)
       queue.published++
       totals.published++
+      if (queue.isInVhost) totals.publishedInVhosts++
     }
     return refusers
   }

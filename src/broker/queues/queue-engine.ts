@@ -410,6 +410,34 @@ export class QueueEngine implements BrokerFeature {
     this.#requireRun().dispatchers.getOne(queue, taker)
   }
 
+  /** Returns, for each consumer of a queue, how long it has had unacknowledged messages and has settled none. */
+  stallsMsOf(queue: Queue): number[] {
+    const consumers = this.#run?.dispatchers.find(queue)?.consumers
+    const { nowMs } = this
+    return Array.from(
+      consumers?.all ?? [],
+      (each) => consumers?.unackedOf(each)?.report(nowMs).stalledMs ?? 0,
+    )
+  }
+
+  /** Reads the age of a queue's oldest message, ready or not. Undefined if it has none, or that cannot be read. */
+  async oldestAgeMs(queue: Queue): Promise<number | undefined> {
+    const id = queue
+      .lists()
+      .reduce((min, list) => Math.min(min, list.rangesFrom(0, 1)[0] ?? min), Number.POSITIVE_INFINITY)
+    if (!this.isServing || queue.isDeleted || id >= this.readableEnd) return undefined
+    try {
+      const storedMs = await this.reader().storedMsOf(id)
+      return storedMs === undefined ? undefined : Math.max(this.nowMs - storedMs, 0)
+    } catch (error) {
+      this.#parts.log.debug(
+        { queue: queue.name, error: messageOf(error) },
+        'could not read the oldest message',
+      )
+      return undefined
+    }
+  }
+
   /**
    * Reads ready messages, and consumes none.
    * @throws AwaitsRepair; the disk's error

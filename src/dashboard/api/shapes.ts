@@ -1,4 +1,5 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
+import { DESTINATION_KINDS } from '../../protocol/model/destinations.ts'
 import {
   booleanField,
   count,
@@ -32,6 +33,7 @@ const role = text('such as ASYNC_MASTER, SYNC_MASTER, SLAVE, LEADER, FOLLOWER or
 const protocol = text('remoting, grpc or kafka')
 const subscribed = text('topics with their filters, such as orders(*)')
 const delayKind = text('level or timer')
+const delayer = { exchange: text('that delays an AMQP or JMS message'), vhost: text('of that exchange') }
 const notes = text('hints for people, joined by semicolons')
 const origins = text('for a queue: the queues where they died, with their numbers')
 const dropped = objectOf({
@@ -165,12 +167,14 @@ const messageShapes = {
     deadLettersOpen: count('dead letters that were not redriven'),
   }),
   Delay: objectOf({
+    ...delayer,
     display,
     ...pendingMessageFields,
     kind: delayKind,
     ...timeFields('due', 'when it is delivered'),
   }),
   DelayCount: objectOf({
+    ...delayer,
     display,
     ...{ broker: text(), kind: delayKind, topic: text('of timers'), level: count('the delay level') },
     ...{ pending: count('messages'), ...timeFields('nextDue', 'when the next one is delivered') },
@@ -332,6 +336,10 @@ const groupShapes = {
   Client: objectOf({
     display,
     ...{ ...client, kind: text('producer or consumer'), group: text(), brokers: brokerNames },
+    user: text('if its protocol lists that'),
+    library: text('its name, as the client reports it'),
+    uses: text('some queues and exchanges that it consumes from or has last sent to, or its MQTT session'),
+    useList: { type: 'array', items: objectOf(undescribedFields(text, 'kind', 'name', 'vhost')) },
     ...timeFields('lastHeartbeat', 'its last heartbeat'),
   }),
   RescuedQueue: objectOf({
@@ -483,6 +491,29 @@ const brokerShapes = {
     ...undescribedFields(count, 'masters', 'replicas'),
     brokers: brokerNames,
   }),
+  Destination: objectOf({
+    display,
+    kind: text(DESTINATION_KINDS.join(', ')),
+    name: text('as its clients know it'),
+    topic: text('the stored name of a topic'),
+    group: text('the stored name of a group'),
+    vhost: text('of a queue or exchange'),
+    broker: text('of a queue, exchange or session'),
+    state: text('ok, idle, behind, noMembers, stuck or disabled; of a session also offline'),
+    hasContradiction: booleanField('whether the subscriptions of the members of a group differ'),
+    backlog: count('unread and unacknowledged messages. That of a topic is the sum of its groups'),
+    ageSeconds: count('of the oldest of them'),
+    deadLetters: count('that were not sent again'),
+    bytes: count('of a topic: its records. Otherwise the bodies'),
+    consumers: count('of a topic: its groups'),
+    ...undescribedFields(decimal, 'inPerSecond', 'outPerSecond'),
+  }),
+  Overview: objectOf({
+    backlog: count('of all groups, queues and sessions'),
+    ...undescribedFields(count, 'deadLetters', 'bytes'),
+    areLettersKnown: booleanField('false if the dead letters of some groups are unknown'),
+    areLettersOpen: booleanField('false if deadLetters can include some that were sent again'),
+  }),
   Problem: objectOf({
     display,
     ...{
@@ -492,11 +523,15 @@ const brokerShapes = {
     queue: count('for stuck: the queue that has made no progress for the longest time'),
     vhost: text(),
     queueName: text('a queue of that virtual host'),
+    exchange: text('an exchange of that virtual host'),
+    session: text('the client id of an MQTT session'),
     machine: text(),
     operation: count('its id'),
     severity: text('critical or warning'),
     kind: text(problemKinds.join(', ')),
-    count: decimal('messages; for replicaBehind bytes, for disk percent, for blockedPublishers connections'),
+    count: decimal(
+      'messages; for replicaBehind bytes, for disk percent, for blockedPublishers connections, for takeovers their number',
+    ),
   }),
   Check: objectOf({
     display,

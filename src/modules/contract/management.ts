@@ -15,6 +15,8 @@ import type { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { HandlersByCode, Request } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
+import type { DestinationName } from '../../protocol/model/destinations.ts'
+import type { ListedClient } from '../../protocol/model/listed-client.ts'
 
 /** The server's settings, accounts and state that admin tools read and change. */
 export interface Management {
@@ -74,8 +76,8 @@ export interface AdminRequests {
   handlers(parts: AdminParts): HandlersByCode
   /** Answers `acl test` as the module's gateways would decide. Undefined for a resource type of another module. */
   verdict?(parts: AdminParts, test: PermissionTest): Verdict | undefined
-  /** Returns which virtual-host queues the sender may see in other modules' reports. At most one module has it. */
-  visibleQueues?(parts: AdminParts, request: Request): VisibleQueues
+  /** Returns which of the module's destinations and clients the sender may see in the reports of the core. */
+  visibility?(parts: AdminParts, request: Request): Visibility
 }
 
 export interface PermissionTest {
@@ -86,11 +88,16 @@ export interface PermissionTest {
   readonly ip: string
 }
 
-export interface VisibleQueues {
-  maySee(vhost: string, queue: string): boolean
-  /** Whether the user may see a queue's name, even if the queue's virtual host has been deleted. */
-  maySeeDeleted(vhost: string, queue: string): boolean
+/** What the sender of a request may see. A module's methods return false for all that belongs to other modules. */
+export interface Visibility {
+  sees(name: DestinationName): boolean
+  /** Like `sees`, for a name from the past, such as that of an alert. Default: `sees`. */
+  seesFormer?(name: DestinationName): boolean
+  /** Whether the sender may see the user of a client with `vhost`, and what it uses. */
+  seesClient?(client: ListedClient): boolean
 }
+
+export const NOTHING_VISIBLE: Visibility = { sees: () => false }
 
 /** Dependencies of the handlers of admin requests. */
 export interface AdminParts {

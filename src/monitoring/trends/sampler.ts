@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { STEPS_PER_CLOCK_READ } from '../../base/work-slices.ts'
+import { Destinations } from '../../broker/admin/reports/destinations.ts'
 import { ReportSlices } from '../../broker/admin/reports/report-page.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
@@ -8,7 +9,6 @@ import { isLagKnown, isSubscribed, lagIn } from '../../broker/topics/offsets/unr
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import { logSpaceOf } from '../../store/retention/retention-plan.ts'
-import type { MetricsFeature } from '../metrics-feature.ts'
 import { keyOf, type SampleFacts, type SampleValues, type TrendStore } from './trend-store.ts'
 
 /** Measuring sizes may read the disk, so each sample measures only about this many queues, in rotation. */
@@ -47,18 +47,19 @@ export class Sampler {
     const { counters, host, queues, role, store } = this.broker
     this.#workCount = 0
     const isLeading = !role.isSlave
-    const inCount = counterDeltaOf(this.#previousInCounts, counters, counters.userPut)
-    const outCount = counterDeltaOf(this.#previousOutCounts, counters, counters.userFetched)
+    const counts = counters.ofAllProtocols()
+    const inCount = counterDeltaOf(this.#previousInCounts, counters, counts.inCount)
+    const outCount = counterDeltaOf(this.#previousOutCounts, counters, counts.outCount)
     const lag = await this.#sampleGroups(await this.#sampleTopics())
     const { epoch, isServing } = queues
-    const queued = isServing ? await this.#sampleQueues() : emptySum()
+    const backlog = await this.#sampleDestinations()
     const hasQueues = isServing && queues.isServing && queues.epoch === epoch
     const logBytes = store.confirmedEnd - store.log.minOffset
     const bytes = store.segments.local.reduce((sum, { layout }) => sum + layout.recordBytes, logBytes)
     this.#trendStore.addValues(keyOf({ kind: 'broker' }), {
-      inCount: inCount + queued.inCount,
-      outCount: outCount + queued.outCount,
-      lag: lag + queued.lag,
+      inCount,
+      outCount,
+      lag: lag + backlog,
       bytes,
     })
     const { freeBytes, totalBytes } = logSpaceOf(host.disk, store.settings)
@@ -160,32 +161,24 @@ export class Sampler {
     return lag
   }
 
-  /** Samples the queue engine's queues, and returns their totals. */
-  async #sampleQueues(): Promise<Sum> {
-    const { queues } = this.broker
-    const features: readonly MetricsFeature[] = this.broker.features
-    const owner = features.find((feature) => feature.externalStatusOf)
-    const sum = emptySum()
-    for (const queue of queues.all()) {
-      const external = owner?.externalStatusOf?.(queue)
-      const { delivered, published, ready, readyBytes, unacked, unackedBytes } =
-        external ?? queues.statusOf(queue)
+  /** Samples each queue of a virtual host. @returns the backlog of all queues and sessions, as in the overview */
+  async #sampleDestinations(): Promise<number> {
+    let backlog = 0
+    for (const each of Destinations.of(this.broker).ofModules()) {
+      backlog += each?.backlog ?? 0
+      if (this.#slices.isDue()) await this.#slices.pause()
+      if (!each?.queue || !each.status) continue
+      const { name, queue, status } = each
       const figures = {
-        inCount: counterDeltaOf(this.#previousInCounts, queue, published),
-        outCount: counterDeltaOf(this.#previousOutCounts, queue, delivered),
-        lag: ready + unacked,
-        bytes: readyBytes + unackedBytes,
+        inCount: counterDeltaOf(this.#previousInCounts, queue, status.published),
+        outCount: counterDeltaOf(this.#previousOutCounts, queue, status.delivered),
+        lag: status.ready + status.unacked,
+        bytes: each.bytes,
       }
-      // Leave streams out of the totals: a stream is a topic, and keeps the messages that were read.
-      if (!external) {
-        sum.inCount += figures.inCount
-        sum.outCount += figures.outCount
-        sum.lag += figures.lag
-      }
-      const key = keyOf({ kind: 'queue', vhost: queue.shape.space, name: queue.name })
+      const key = keyOf({ kind: 'queue', vhost: queue.shape.space, name })
       if (this.#recordValues(key, figures)) await this.#slices.pause()
     }
-    return sum
+    return backlog
   }
 
   /** Records one subject's values, and returns whether the time slice is used up. */

@@ -1,6 +1,7 @@
 // Alerts as brokers store them, and the response to TERN_GET_ALERTS (docs/tools/alerts.md).
 
 import { JsonFields } from '../json/json-fields.ts'
+import { type DestinationName, TROUBLE_KINDS } from '../model/destinations.ts'
 
 export const CATALOGUE_ALERT_KINDS = [
   'keeperDown',
@@ -21,6 +22,7 @@ export const ALERT_KINDS = [
   'brokerDown',
   'disk',
   'memory',
+  'stuck',
   'noMembers',
   'backlog',
   'replicaBehind',
@@ -39,6 +41,7 @@ export const ALERT_KINDS = [
   'noConsumers',
   'queueBacklog',
   'droppedMessages',
+  ...TROUBLE_KINDS,
   ...CATALOGUE_ALERT_KINDS,
 ] as const
 
@@ -123,6 +126,15 @@ export const QUEUE_PROBLEM_KINDS = ['noConsumers', 'recoveredMessages'] as const
 
 export function isAboutQueue(alert: Alert): alert is Alert & { readonly kind: AlertKind } {
   return [...QUEUE_PROBLEM_KINDS, 'queueBacklog'].includes(alert.kind)
+}
+
+/** Returns the queue, exchange or session that an alert is about, whose name not every user may see. */
+export function destinationOfAlert(alert: Alert): DestinationName | undefined {
+  const { kind, subject } = alert
+  if (kind === 'stuckSession' || kind === 'takeovers') return { kind: 'session', name: subject }
+  if (kind !== 'stuckConsumer' && kind !== 'unroutable' && !isAboutQueue(alert)) return undefined
+  const [vhost, name] = queueOfSubject(subject)
+  return { kind: kind === 'unroutable' ? 'exchange' : 'queue', vhost, name }
 }
 
 /** Formats a queue as an alert subject: `shop/orders`, or `/orders` in the default virtual host. */

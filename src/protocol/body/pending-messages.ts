@@ -20,10 +20,13 @@ export interface PendingMessage {
 export interface PendingDelay extends PendingMessage {
   readonly kind: (typeof delayKinds)[number]
   readonly dueMs: number
+  /** Where a delayed AMQP or JMS message will be routed. Its `topic` is a private one. */
+  readonly exchange?: string | undefined
+  readonly vhost?: string | undefined
 }
 
 /** An entry of the response to TERN_COUNT_DELAYS: the messages of a level, or the timers of a topic. */
-export interface DelayCount extends Pick<PendingDelay, 'kind'> {
+export interface DelayCount extends Pick<PendingDelay, 'kind' | 'exchange' | 'vhost'> {
   readonly topic: string | undefined
   readonly level: number | undefined
   readonly pending: number
@@ -56,6 +59,7 @@ export function decodePendingDelays(body: Buffer): PendingList<PendingDelay> {
   return listOf(body, 'pending delays', (fields) => ({
     ...readMessage(fields),
     kind: fields.word('kind', delayKinds),
+    ...readExchange(fields),
     dueMs: fields.integer('dueMs'),
   }))
 }
@@ -64,6 +68,7 @@ export function decodePendingDelays(body: Buffer): PendingList<PendingDelay> {
 export function decodeDelayCounts(body: Buffer): PendingList<DelayCount> {
   return listOf(body, 'delay counts', (fields) => ({
     kind: fields.word('kind', delayKinds),
+    ...readExchange(fields),
     topic: fields.optionalText('topic'),
     level: fields.optionalInteger('level'),
     pending: fields.integer('pending'),
@@ -98,4 +103,8 @@ function readMessage(fields: JsonFields): PendingMessage {
     keys: fields.text('keys'),
     storedMs: fields.integer('storedMs'),
   }
+}
+
+function readExchange(fields: JsonFields): Pick<PendingDelay, 'exchange' | 'vhost'> {
+  return fields.has('exchange') ? { exchange: fields.text('exchange'), vhost: fields.text('vhost') } : {}
 }

@@ -30,7 +30,10 @@ export function encodeProducerTable(
 ): Buffer {
   const data = new Map<FastJson, FastJson>()
   for (const [group, producers] of table) data.set(group, producers.map(producerInfoJson))
-  return fastJsonBytes({ data, listed: listed?.map((client) => ({ ...client })) })
+  return fastJsonBytes({
+    data,
+    listed: listed?.map((client) => ({ ...client, uses: client.uses?.map((each) => ({ ...each })) })),
+  })
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */

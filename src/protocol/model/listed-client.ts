@@ -1,4 +1,5 @@
 import { JsonFields } from '../json/json-fields.ts'
+import { DESTINATION_KINDS, type DestinationName } from './destinations.ts'
 
 /** A client in one of its groups: a row of `ternmq client list`. */
 export interface ListedClient {
@@ -14,7 +15,21 @@ export interface ListedClient {
   readonly protocol: string
   /** When the client was last active, in ms since 1970. */
   readonly heartbeatMs: number | undefined
+  readonly user?: string | undefined
+  /** The library's name, as the client reports it. */
+  readonly library?: string | undefined
+  /** Where it sends to or consumes from; at most `USES_MAX`. */
+  readonly uses?: readonly DestinationName[] | undefined
+  /** Its virtual host or MQTT session, whose module decides who may see the client. They stay in the broker. */
+  readonly vhost?: string
+  readonly session?: string
 }
+
+/** The most destinations that the list names for one client, so that it fits into one frame. */
+export const USES_MAX = 5
+
+/** The most MQTT clients that the list has from one broker. The list of sessions has all. */
+export const LISTED_DEVICES_MAX = 1000
 
 /** Header field of GET_ALL_PRODUCER_INFO that also asks for other protocols' clients. A TernMQ extension. */
 export const WITH_LISTED = 'withListed'
@@ -33,5 +48,12 @@ export function decodeListedClients(body: Buffer): ListedClient[] {
     version: fields.text('version', '') || undefined,
     protocol: fields.text('protocol'),
     heartbeatMs: fields.optionalInteger('heartbeatMs'),
+    user: fields.optionalText('user') || undefined,
+    library: fields.optionalText('library') || undefined,
+    uses: fields.objects('uses', (each) => ({
+      kind: each.word('kind', DESTINATION_KINDS, 'topic'),
+      name: each.text('name'),
+      vhost: each.optionalText('vhost'),
+    })),
   }))
 }

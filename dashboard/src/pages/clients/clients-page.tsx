@@ -1,7 +1,9 @@
+import { Text } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
+import { DestinationLink, type DestinationName, kindText } from '../../parts/destinations.tsx'
 import { NameLink } from '../../parts/links.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
@@ -16,6 +18,11 @@ interface Client {
   readonly language: Maybe<string>
   readonly version: Maybe<string>
   readonly protocol: Maybe<string>
+  readonly user: Maybe<string>
+  readonly library: Maybe<string>
+  readonly uses: Maybe<string>
+  readonly useList: readonly DestinationName[]
+  readonly brokers: string
   readonly lastHeartbeatMs: Maybe<number>
 }
 
@@ -30,26 +37,31 @@ export function ClientsPage(): ReactNode {
             empty={t('No clients are connected.')}
             rows={rows}
             keyOf={({ client, group, kind }) => `${client} ${kind} ${group}`}
-            searched={['client', 'kind', 'group', 'address', 'language', 'version', 'protocol']}
+            searched={[
+              'client',
+              'kind',
+              'group',
+              'address',
+              'language',
+              'version',
+              'protocol',
+              'user',
+              'library',
+              'uses',
+            ]}
             columns={[
-              { title: t('Client'), key: 'client', kind: 'long' },
+              { title: t('Client'), key: 'client', kind: 'long', cell: nameOf },
               {
                 title: t('Type'),
                 key: 'kind',
                 cell: ({ kind }) => (kind === 'producer' ? t('Producer') : t('Consumer')),
               },
-              {
-                title: t('Group'),
-                key: 'group',
-                kind: 'long',
-                cell: ({ group, kind }) =>
-                  group && kind === 'consumer' ? <NameLink page="group" name={group} /> : group,
-              },
+              { title: t('Uses'), key: 'group', kind: 'long', cell: usesOf },
               { title: t('Address'), key: 'address' },
               {
                 title: t('Library'),
                 key: 'language',
-                cell: ({ language, version }) => [language, version].filter(Boolean).join(' '),
+                cell: libraryOf,
               },
               { title: t('Protocol'), key: 'protocol' },
               { title: t('Last heartbeat'), key: 'lastHeartbeatMs', kind: 'time' },
@@ -64,4 +76,30 @@ export function ClientsPage(): ReactNode {
       </VerbPanel>
     </Page>
   )
+}
+
+function nameOf({ client, user }: Client): ReactNode {
+  return (
+    <>
+      {client}
+      {user && <Text size="xs" c="dimmed">{`${t('User')} ${user}`}</Text>}
+    </>
+  )
+}
+
+/** Its group, or else its queues, exchanges or session. */
+function usesOf({ brokers, group, kind, useList }: Client): ReactNode {
+  if (group) return kind === 'consumer' ? <NameLink page="group" name={group} /> : group
+  if (useList.length === 0) return undefined
+  // a client id can be connected to several brokers
+  const broker = brokers.includes(',') ? undefined : brokers
+  return useList.map((each) => (
+    <div key={`${each.kind} ${each.name}`}>
+      {kindText(each)} <DestinationLink to={{ ...each, broker }} />
+    </div>
+  ))
+}
+
+function libraryOf({ language, library, version }: Client): string {
+  return [library ?? (language === 'OTHER' ? undefined : language), version].filter(Boolean).join(' ')
 }

@@ -3,8 +3,9 @@ import { isMissing } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { ErrorNotice, Notice, Pill } from '../../parts/notice.tsx'
-import { Page } from '../../parts/page.tsx'
+import { Figures, Page } from '../../parts/page.tsx'
 import { useRoute } from '../../shell/route.ts'
+import { numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { Bindings } from '../queues/bindings.tsx'
 import { type Declared, Definition } from '../queues/definition.tsx'
@@ -13,7 +14,10 @@ import { DeleteButton, type Item, SendForm } from '../queues/item.tsx'
 export function ExchangePage(): ReactNode {
   const { name = '', vhost = '/' } = useRoute().params
   const item: Item = { kind: 'exchange', name, vhost }
-  const query = useVerb<never, Declared>('exchange show', { exchange: name, vhost })
+  const query = useVerb<never, Declared & { readonly published?: number; readonly unroutable?: number }>(
+    'exchange show',
+    { exchange: name, vhost },
+  )
   const type = query.data?.record?.type
   if (isMissing(query.error))
     return (
@@ -38,6 +42,12 @@ export function ExchangePage(): ReactNode {
       state={type && <Pill tone="plain">{type}</Pill>}
       actions={actions}
     >
+      <Figures
+        figures={[
+          [t('Published'), numberText(query.data?.record?.published)],
+          [t('Unroutable'), numberText(query.data?.record?.unroutable)],
+        ]}
+      />
       {name === 'amq.default' ? (
         <Notice tone="plain">{t('The routing key of a message is the name of its queue.')}</Notice>
       ) : (

@@ -12,6 +12,7 @@ import { CreateForm, ItemLink } from '../queues/item.tsx'
 interface ExchangeRow extends Declared {
   readonly exchange: string
   readonly arguments: string
+  readonly unroutable?: number
 }
 
 export function ExchangesPage(): ReactNode {
@@ -37,6 +38,7 @@ export function ExchangesPage(): ReactNode {
         },
         { title: t('Type'), key: 'type' },
         { title: t('Durable'), key: 'isDurable' },
+        { title: t('Unroutable'), key: 'unroutable', kind: 'number' },
         { title: t('Policy'), key: 'policy' },
         { title: t('Arguments'), key: 'arguments', kind: 'code' },
       ]}

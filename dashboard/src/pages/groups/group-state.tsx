@@ -14,7 +14,11 @@ const states: Readonly<Record<string, readonly [Tone, Phrase]>> = {
   disabled: ['warning', 'Disabled'],
 }
 
-export function GroupState({ group: { state, hasContradiction } }: { readonly group: GroupRow }): ReactNode {
+export function GroupState({
+  group: { state, hasContradiction },
+}: {
+  readonly group: Pick<GroupRow, 'state' | 'hasContradiction'>
+}): ReactNode {
   const known = states[state ?? '']
   // such a group loses messages although it keeps up
   const isHidden = hasContradiction && state === 'ok'

@@ -16,6 +16,8 @@ import { type SessionRow, SessionState } from './sessions-page.tsx'
 interface SessionDetails extends SessionRow {
   readonly inFlight: number
   readonly hasWill: boolean
+  readonly takeovers?: number
+  readonly takenFrom?: string
   readonly expirySeconds?: number
   readonly address?: string
   readonly protocol?: string
@@ -84,6 +86,8 @@ function factsOf({ expirySeconds, protocol, transport, ...session }: SessionDeta
     [t('Protocol'), protocol ? `${protocol} (${transport})` : UNKNOWN],
     [t('Keep-alive'), secondsText(session.keepAliveSeconds)],
     [t('Session expiry'), expirySeconds === undefined ? t('Never') : secondsText(expirySeconds)],
+    [t('Takeovers in a row'), numberText(session.takeovers ?? 0)],
+    [t('Taken over from'), session.takenFrom ?? UNKNOWN],
     [t('Will'), flagText(session.hasWill)],
   ]
 }

@@ -23,6 +23,8 @@ interface Problem {
   readonly queue?: Maybe<number>
   readonly vhost?: string
   readonly queueName?: string
+  readonly exchange?: string
+  readonly session?: string
   readonly client?: Maybe<string>
   readonly user?: Maybe<string>
   readonly count?: Maybe<number>
@@ -44,12 +46,37 @@ interface Advice {
 const toGroup = { button: 'Open the group', page: 'group' } as const
 const toMembers = { button: 'Show the members', page: 'group', tab: 'members' } as const
 const toQueue = { button: 'Open the queue', page: 'queue' } as const
+const toSession = {
+  button: 'Open the session',
+  page: 'session',
+  hasCause: true,
+  params: ({ broker, session }: Problem) => ({ name: session, broker: broker ?? undefined }),
+} as const
 const toBrokers = { button: 'Show the brokers', page: 'brokers' } as const
 const toCluster = { button: 'Show the cluster', page: 'cluster', hasCause: true } as const
 
 const adviceByKind: Readonly<Record<string, Advice>> = {
   noMembers: { sentence: 'Group {group} has no members. Unread messages: {count}.', ...toGroup },
-  stuck: { sentence: 'Group {group} makes no progress. Unread messages: {count}.', ...toGroup },
+  stuck: {
+    sentence: 'Group {group} makes no progress. Unread messages: {count}.',
+    ...toGroup,
+    hasCause: true,
+  },
+  stuckConsumer: {
+    sentence: 'Client {client} of queue {queue} is stuck. Unacknowledged messages: {count}.',
+    ...toQueue,
+    hasCause: true,
+  },
+  stuckSession: { sentence: 'Device {client} is stuck. Unacknowledged messages: {count}.', ...toSession },
+  takeovers: {
+    sentence: 'Connections keep taking over the session {client}. Takeovers: {count}.',
+    ...toSession,
+  },
+  unroutable: {
+    sentence: 'Exchange {exchange} has unroutable messages: {count}.',
+    button: 'Open the exchange',
+    page: 'exchange',
+  },
   groupDisabled: {
     sentence: 'Group {group} may not consume. Unread messages: {count}.',
     ...toGroup,
@@ -197,6 +224,7 @@ export function Problems(): ReactNode {
                   problem.topic,
                   problem.vhost,
                   problem.queueName,
+                  problem.exchange,
                   problem.client,
                   problem.user,
                   problem.broker,
@@ -232,12 +260,12 @@ function adviceFor({ count, kind, queue, severity }: Problem): Advice | undefine
   return kind === 'replicaBehind' && !count ? NOT_IN_SYNC : adviceByKind[kind]
 }
 
-function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
-  const { address, broker, client, command, count, finding, group, severity } = problem
-  const advice = adviceFor(problem)
-  const names = {
+function namesOf(problem: Problem): Record<string, string> {
+  const { address, broker, client, group } = problem
+  return {
     topic: problem.topic ?? UNKNOWN,
     queue: problem.queueName ?? numberText(problem.queue),
+    exchange: problem.exchange ?? UNKNOWN,
     group: group ?? UNKNOWN,
     broker: broker ?? UNKNOWN,
     address: address ?? UNKNOWN,
@@ -245,6 +273,11 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
     client: client ?? UNKNOWN,
     user: problem.user ?? UNKNOWN,
   }
+}
+
+function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
+  const { command, count, finding, group, severity } = problem
+  const advice = adviceFor(problem)
   return (
     <Stack component="li" className="problem" gap={4}>
       <Text size="sm">
@@ -252,7 +285,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
           {severity === 'critical' ? t('Critical') : t('Warning')}
         </Pill>{' '}
         {advice
-          ? t(advice.sentence, { ...names, count: numberText(count), bytes: bytesText(count) })
+          ? t(advice.sentence, { ...namesOf(problem), count: numberText(count), bytes: bytesText(count) })
           : finding}
       </Text>
       {advice?.hasCause && <Text size="xs">{finding}</Text>}
@@ -266,7 +299,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
             ml="auto"
             flex="none"
             href={hrefOf(advice.page, {
-              name: group ?? problem.queueName,
+              name: group ?? problem.queueName ?? problem.exchange,
               vhost: problem.vhost,
               tab: advice.tab,
               ...advice.params?.(problem),

@@ -1,7 +1,8 @@
-import type { ReactNode } from 'react'
+import { type ReactNode, useEffect } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
+import { DestinationLink } from '../../parts/destinations.tsx'
 import { NameLink } from '../../parts/links.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { numberText } from '../../text/format.ts'
@@ -11,6 +12,8 @@ interface Waiting {
   readonly broker: string
   readonly topic: Maybe<string>
   readonly kind: string
+  readonly exchange?: string
+  readonly vhost?: string
 }
 
 interface Count extends Waiting {
@@ -29,6 +32,10 @@ interface Delayed extends Waiting {
 export function Delays(): ReactNode {
   const counts = useVerb<Count>('delay summary')
   const next = useVerb<Delayed>('delay list', {}, { refreshMs: false })
+  // the list does not refresh itself, and must not say "none" below a count
+  const isStale = next.data?.rows?.length === 0 && (counts.data?.rows?.length ?? 0) > 0
+  const { refetch } = next
+  useEffect(() => void (isStale && refetch()), [isStale, refetch])
   return (
     <>
       <VerbPanel title={t('Pending messages')} query={counts}>
@@ -75,6 +82,12 @@ function kindOf({ kind, level }: Count): string {
   return kind === 'timer' ? t('Timer') : t('Delay level {level}', { level: numberText(level) })
 }
 
-function topicOf({ topic }: Waiting): ReactNode {
+function topicOf({ exchange, topic, vhost }: Waiting): ReactNode {
+  if (exchange)
+    return (
+      <>
+        {t('Exchange')} <DestinationLink to={{ kind: 'exchange', name: exchange, vhost }} />
+      </>
+    )
   return topic && <NameLink page="topic" name={topic} />
 }

@@ -26,6 +26,9 @@ interface QueueDetails extends QueueRow, Declared {
 
 interface ConsumerRow {
   readonly consumer: string
+  readonly client?: string
+  readonly unacked?: number
+  readonly stalledSeconds?: number
   readonly address: string
   readonly user: string
   readonly channel: number
@@ -112,9 +115,11 @@ function Consumers({ name, vhost }: Item): ReactNode {
       keyOf={({ address, channel, consumer }) => `${address} ${channel} ${consumer}`}
       columns={[
         { title: t('Consumer'), key: 'consumer', kind: 'long' },
-        { title: t('Address'), key: 'address' },
+        { title: t('Client'), key: 'client', kind: 'long', cell: ({ address, client }) => client ?? address },
         { title: t('User'), key: 'user' },
         { title: t('Prefetch'), key: 'prefetch', kind: 'number' },
+        { title: t('Unacknowledged'), key: 'unacked', kind: 'number' },
+        { title: t('No progress for'), key: 'stalledSeconds', kind: 'seconds' },
         { title: t('Active'), key: 'isActive' },
       ]}
     />

@@ -1,11 +1,16 @@
 import { LinkedList, ListNode } from '../../../base/linked-list.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import type { Receiver } from '../model/receiver.ts'
+import { UnackedWatch } from '../model/unacked-watch.ts'
+
+class ConsumerNode extends ListNode<Receiver> {
+  readonly unacked = new UnackedWatch()
+}
 
 /** Decides which consumer of a queue gets the next message. */
 export class Consumers {
   /** All consumers in subscription order, each with its list node for `#waitingLine`. */
-  readonly #all = new Map<Receiver, ListNode<Receiver>>()
+  readonly #all = new Map<Receiver, ConsumerNode>()
   /** The consumers that may have credit, ordered by priority and then by longest wait. */
   readonly #waitingLine = new LinkedList<Receiver>()
   /** The consumers that have skipped all ready messages, and are left out until `wake`. */
@@ -51,6 +56,10 @@ export class Consumers {
     return this.#all.has(receiver)
   }
 
+  unackedOf(receiver: Receiver): UnackedWatch | undefined {
+    return this.#all.get(receiver)?.unacked
+  }
+
   isWaiting(receiver: Receiver): boolean {
     return this.#all.get(receiver)?.chain !== undefined && receiver.credit > 0
   }
@@ -60,7 +69,7 @@ export class Consumers {
   }
 
   add(receiver: Receiver): void {
-    this.#all.set(receiver, new ListNode(receiver))
+    this.#all.set(receiver, new ConsumerNode(receiver))
     if (receiver.isExclusive) this.#exclusiveCount++
     if (receiver.groupOf) this.#groupingConsumer ??= receiver
     this.resume(receiver)

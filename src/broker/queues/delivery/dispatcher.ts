@@ -171,6 +171,7 @@ export class Dispatcher {
   settle(lease: Lease, outcome: Outcome): void {
     const { readyQueues, scope, totals } = this.#parts
     if (this.queue.isDeleted || scope.isClosed) return
+    lease.unacked?.settled()
     if (--this.#deliveredCount === 0) readyQueues.wake(this.queue)
     if (outcome === 'acked') {
       this.queue.acked++
@@ -343,12 +344,12 @@ export class Dispatcher {
       (id < cursor.deliveredEnd || !this.#wereConsumersWaiting)
     )
       this.#removals.deadLetterOrDrop(new Lease(this, cursor, id, message.bodyBytes), 'expired', message)
-    else if (consumer) this.#select(cursor, consumer, message)
-    else this.#deliver(cursor, undefined, message)
+    else if (consumer) this.#select(cursor, consumer, message, nowMs)
+    else this.#deliver(cursor, undefined, message, nowMs)
     return true
   }
 
-  #select(cursor: QueueCursor, next: Receiver, message: QueueMessage): void {
+  #select(cursor: QueueCursor, next: Receiver, message: QueueMessage, nowMs: number): void {
     const group = this.consumers.groupingConsumer?.groupOf?.(message) ?? 0
     if (!this.#selection && (group !== 0 || next.accepts)) {
       // Start over in the next step: with selectors or message groups, requeued messages return to their old place.
@@ -362,7 +363,7 @@ export class Dispatcher {
     const isAdmitted = selection?.admits(cursor, consumer, message, group, owner) ?? true
     const assigned = isAdmitted && group !== 0 ? selection?.assign(group, consumer) : undefined
     selection?.advancePast(cursor, consumer, message.id)
-    if (isAdmitted) this.#deliver(cursor, consumer, message, assigned)
+    if (isAdmitted) this.#deliver(cursor, consumer, message, nowMs, assigned)
   }
 
   /** Whether the consumer is waiting, and this message is the next one that it would be offered. */
@@ -378,16 +379,20 @@ export class Dispatcher {
     cursor: QueueCursor,
     consumer: Receiver | undefined,
     message: QueueMessage,
+    nowMs: number,
     group?: MessageGroup,
   ): void {
     const { totals } = this.#parts
     const lease = new Lease(this, cursor, message.id, message.bodyBytes)
     lease.jmsDefaults = consumer?.jmsDefaults
     lease.group = group
+    lease.unacked = consumer && this.consumers.unackedOf(consumer)
+    lease.unacked?.delivered(nowMs)
     this.#deliveredCount++
     this.#updatePriorityStreak(cursor)
     this.queue.delivered++
     totals.delivered++
+    if (this.queue.isInVhost) totals.deliveredInVhosts++
     if (lease.isRedelivered) totals.redelivered++
     if (consumer) this.consumers.rotate(consumer)
     const reader = consumer ?? this.getRequests.shift()

@@ -61,6 +61,7 @@ export class Dispatchers {
       get isActive() {
         return consumers.isActive(receiver)
       },
+      unacked: () => consumers.unackedOf(receiver)?.report(this.#parts.nowMs()),
       resume: () => {
         consumers.resume(receiver)
         readyQueues.wake(queue)

@@ -1,5 +1,6 @@
 import type { DeadLetterReason } from '../model/queue-rules.ts'
 import type { Delivery, Receiver } from '../model/receiver.ts'
+import type { UnackedWatch } from '../model/unacked-watch.ts'
 import type { MessageGroup } from './message-groups.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
@@ -19,6 +20,8 @@ export class Lease implements Delivery {
   /** The JMS defaults of the consumer that holds the message. */
   jmsDefaults: Receiver['jmsDefaults']
   group: MessageGroup | undefined
+  /** Counts the unacknowledged messages of the consumer that holds the message. */
+  unacked: UnackedWatch | undefined
   /** The reason that the client gave for rejecting the message. */
   cause: string | undefined
   #owner: LeaseOwner | undefined

@@ -48,6 +48,14 @@ export class MessageLookup extends RecordWindow {
     return end
   }
 
+  /** Returns the engine time at which a message was stored; undefined if the message is lost. */
+  storedMsOf(id: number): Promise<number | undefined> {
+    return this.fetch(id, (record) => {
+      unpackMessage(record, this.message, -1)
+      return this.message.storedMs
+    })
+  }
+
   /** Loads a message and returns a copy with its own memory; undefined if the message is lost. */
   async copyOf(id: number, queueId = -1): Promise<QueueMessage | undefined> {
     for (this.forget(); ; await this.load()) {

@@ -20,6 +20,9 @@ export interface QueueStatus {
 export class QueueTotals {
   published = 0
   delivered = 0
+  /** The parts of `published` and `delivered` that belong to virtual hosts. */
+  publishedInVhosts = 0
+  deliveredInVhosts = 0
   redelivered = 0
   acked = 0
   /** Messages refused by a full queue. */

@@ -122,6 +122,11 @@ export class Queue {
     this.shape = shape
   }
 
+  /** Whether the queue is in a virtual host. The private namespaces of modules begin with a NUL character. */
+  get isInVhost(): boolean {
+    return this.shape.space.charCodeAt(0) !== 0
+  }
+
   /** Total body size of the queue's messages, including those in flight. */
   get bytes(): number {
     return this.lists().reduce((sum, { bytes }) => sum + bytes, 0)

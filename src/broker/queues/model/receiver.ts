@@ -1,5 +1,6 @@
 import type { QueueMessage } from './queue-message.ts'
 import type { QueueRules } from './queue-rules.ts'
+import type { Unacked } from './unacked-watch.ts'
 
 /** A request that settles more deliveries than this does so with `QueueEngine.runInSlices`. */
 export const UNSLICED_DELIVERIES_MAX = 512
@@ -56,6 +57,8 @@ export interface Receiver {
 export interface Subscription {
   /** False while the consumer is on standby behind its queue's single active consumer. */
   readonly isActive: boolean
+  /** Missing if the consumer's deliveries block nobody, as for a browser or a stream. */
+  unacked?(): Unacked | undefined
   /** Call this when the credit may have risen from 0. It is cheap. */
   resume(): void
   /**

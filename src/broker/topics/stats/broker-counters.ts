@@ -16,7 +16,13 @@ export type RatedCounter =
   | 'timersIn'
   | 'timersOut'
 
-type Sample = Readonly<Record<RatedCounter | 'monoMs', number>>
+/** Messages that have come in, and that have gone out to consumers. */
+export interface MessageCounts {
+  readonly inCount: number
+  readonly outCount: number
+}
+
+type Sample = Readonly<Record<RatedCounter | 'monoMs', number>> & MessageCounts
 
 /** Message counts since startup, without those of RocketMQ's system topics. */
 interface UserTotals {
@@ -55,6 +61,7 @@ export class BrokerCounters {
   readonly #clock: Clock
   /** The recent samples of the counters, newest last. */
   readonly #samples: Sample[] = []
+  readonly #sources: (() => MessageCounts)[] = []
   #currentDay = -1
   #yesterdayMorning = ZERO_TOTALS
   #todayMorning = ZERO_TOTALS
@@ -70,7 +77,17 @@ export class BrokerCounters {
   sample(copied = 0): void {
     const { put, fetched, pullsFound, pullsMissed, timersIn, timersOut } = this
     const monoMs = this.#clock.monoMs()
-    this.#samples.push({ monoMs, put, copied, fetched, pullsFound, pullsMissed, timersIn, timersOut })
+    this.#samples.push({
+      ...this.ofAllProtocols(),
+      monoMs,
+      put,
+      copied,
+      fetched,
+      pullsFound,
+      pullsMissed,
+      timersIn,
+      timersOut,
+    })
     const countMax = WINDOWS_SAMPLES[2] + 1
     if (this.#samples.length > countMax) this.#samples.shift()
     const { day } = this.#clock.localTime(this.#clock.nowMs())
@@ -86,6 +103,28 @@ export class BrokerCounters {
       if (!newest || !oldest || newest === oldest) return 0
       return ((newest[counter] - oldest[counter]) * 1000) / (newest.monoMs - oldest.monoMs)
     })
+  }
+
+  /** Adds the messages that do not pass through topics to `ofAllProtocols`. */
+  addSource(counts: () => MessageCounts): void {
+    this.#sources.push(counts)
+  }
+
+  ofAllProtocols(): MessageCounts {
+    const sum = { inCount: this.userPut, outCount: this.userFetched }
+    for (const { inCount, outCount } of this.#sources.map((counts) => counts())) {
+      sum.inCount += inCount
+      sum.outCount += outCount
+    }
+    return sum
+  }
+
+  /** Returns the messages per second of all protocols, over the last one to two sample intervals. */
+  ratesOfAllProtocols(): MessageCounts {
+    const [now, before] = [this.ofAllProtocols(), this.#samples.at(-2) ?? this.#samples.at(-1)]
+    const seconds = Math.max(this.#clock.monoMs() - (before?.monoMs ?? 0), 1000) / 1000
+    const rateOf = (way: keyof MessageCounts): number => (before ? (now[way] - before[way]) / seconds : 0)
+    return { inCount: rateOf('inCount'), outCount: rateOf('outCount') }
   }
 
   /** Message totals at the last midnight in the machine's time zone; 0 before the first midnight. */

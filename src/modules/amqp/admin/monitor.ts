@@ -1,10 +1,11 @@
 import type { AlertFeature } from '../../../alerts/reading.ts'
 import { boundTo } from '../../../base/metric.ts'
+import { Destinations } from '../../../broker/admin/reports/destinations.ts'
 import type { FeatureFactory } from '../../../broker/broker.ts'
 import type { MetricsFeature } from '../../../monitoring/metrics-feature.ts'
-import { amqpModel } from '../model/amqp-model.ts'
 import { queueCensus } from '../model/queue-census.ts'
 import type { QueueReport } from '../model/types/vhost-reports.ts'
+import { vhostDestinations } from '../model/vhost-destinations.ts'
 import { queueMetrics } from './queue-metrics.ts'
 import { queueReadings } from './queue-readings.ts'
 
@@ -12,7 +13,7 @@ import { queueReadings } from './queue-readings.ts'
 export const amqpMonitor: FeatureFactory<MetricsFeature & AlertFeature> = {
   name: 'amqp-monitor',
   create(broker) {
-    const { vhosts } = broker.feature(amqpModel)
+    Destinations.of(broker).add(vhostDestinations(broker))
     /** Returns the queue report of the latest scrape. The RabbitMQ-compatible metrics reuse it. */
     let lastCensus = (): Promise<QueueReport> => queueCensus(broker)
     return {
@@ -31,10 +32,6 @@ export const amqpMonitor: FeatureFactory<MetricsFeature & AlertFeature> = {
       async rabbitmqMetrics(server) {
         const { metricsOfRabbitmq } = await import('./rabbitmq-metrics-code.ts')
         return metricsOfRabbitmq(broker, { ...server, queues: await lastCensus() })
-      },
-      externalStatusOf(queue) {
-        const own = vhosts.find(queue.shape.space)?.queues
-        return own?.typeOf(queue) === 'stream' ? own.statusOf(queue) : undefined
       },
       alertReadings: ({ alertBacklogMessages }) => queueReadings(broker, alertBacklogMessages),
     }

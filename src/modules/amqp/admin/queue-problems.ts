@@ -1,5 +1,6 @@
 import { countText } from '../../../admin/output/rows.ts'
 import { ternmqCommand } from '../../../admin/output/shell-words.ts'
+import { commandFor } from '../../../admin/reports/destination-problems.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
 import type { QueueFigures, QueueReport } from '../model/types/vhost-reports.ts'
 
@@ -49,12 +50,5 @@ export function readyCountText({ queue, ready, vhost }: QueueFigures): string {
 }
 
 export function queueCommand(name: string, { queue, vhost }: QueueFigures): string {
-  // Clients choose queue names, so build the suggested command such that a name cannot be parsed as a flag.
-  return ternmqCommand(
-    'queue',
-    name,
-    ...(vhost === '/' ? [] : [`--vhost=${vhost}`]),
-    ...(queue.startsWith('-') ? ['--'] : []),
-    queue,
-  )
+  return commandFor(['queue', name], { name: queue, vhost })
 }

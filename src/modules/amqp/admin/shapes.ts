@@ -71,6 +71,9 @@ export const vhostShapes = {
   QueueConsumer: objectOf({
     consumer: text('the consumer tag'),
     ...undescribedFields(text, 'address', 'user'),
+    client: text('its name in the client list'),
+    unacked: count('messages that it has not acknowledged'),
+    stalledSeconds: count('how long it has settled none of them'),
     channel: count(),
     prefetch: count('0: no limit'),
     ...undescribedFields(booleanField, 'needsAck', 'isExclusive'),
@@ -86,7 +89,13 @@ export const vhostShapes = {
   }),
   MovedMessages: objectOf({ moved: count(), left: count('messages that the queue still has') }),
   PublishedMessage: objectOf(undescribedFields(text, 'exchange', 'routingKey')),
-  Exchange: objectOf({ ...definitionFields, exchange: text(), isInternal: booleanField() }),
+  Exchange: objectOf({
+    ...definitionFields,
+    exchange: text(),
+    isInternal: booleanField(),
+    published: count('messages from clients since the broker has started'),
+    unroutable: count('those of them without a destination'),
+  }),
   Binding: objectOf({
     ...undescribedFields(text, 'vhost', 'exchange', 'destination', 'routingKey'),
     kind: text('of the destination: queue or exchange'),

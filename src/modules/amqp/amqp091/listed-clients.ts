@@ -1,4 +1,5 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
+import { usesOf } from '../model/listing.ts'
 import { tableOf, type Value } from '../model/types/table.ts'
 import type { OpenSession } from './connection/open-session.ts'
 
@@ -16,7 +17,7 @@ const LANGUAGES: readonly (readonly [RegExp, string])[] = [
 
 /** Lists connections for the admin tools. An unused connection counts as a producer. */
 export function* listedClients(sessions: Iterable<OpenSession>): Iterable<ListedClient> {
-  for (const { inputs, parts, peer, permit, terms } of sessions) {
+  for (const { host, inputs, parts, peer, permit, terms } of sessions) {
     const { clock } = parts.broker.host
     const { connection_name: name, platform, product, version } = tableOf(terms.properties)
     const library = `${truncatedText(platform)} ${truncatedText(product)}`
@@ -27,12 +28,22 @@ export function* listedClients(sessions: Iterable<OpenSession>): Iterable<Listed
       language: LANGUAGES.find(([pattern]) => pattern.test(library))?.[1] ?? 'OTHER',
       version: truncatedText(version),
       protocol: 'amqp',
+      ...{ user: permit.login.name, vhost: host.name, library: truncatedText(product) },
       heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + peer.lastActiveMs),
     }
     const channels = [...inputs.values()].map(({ channel }) => channel)
     const consumes = channels.some(({ consuming }) => consuming)
-    if (!consumes || channels.some(({ hasPublished }) => hasPublished)) yield { ...row, kind: 'producer' }
-    if (consumes) yield { ...row, kind: 'consumer' }
+    const targets = channels.flatMap(({ lastExchange: exchange, lastKey }) => {
+      if (exchange === undefined) return []
+      return exchange === ''
+        ? ({ kind: 'queue', name: lastKey } as const)
+        : ({ kind: 'exchange', name: exchange } as const)
+    })
+    const queues = channels
+      .flatMap(({ consuming }) => [...(consuming?.consumers.values() ?? [])])
+      .map(({ queue }) => ({ kind: 'queue', name: queue.name }) as const)
+    if (!consumes || targets.length > 0) yield { ...row, kind: 'producer', uses: usesOf(host.name, targets) }
+    if (consumes) yield { ...row, kind: 'consumer', uses: usesOf(host.name, queues) }
   }
 }
 

@@ -1,5 +1,8 @@
 import type { Clock } from '../../../base/host.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
+import { endpointText } from '../../../base/written/address.ts'
+import { type DestinationName, destinationKeyOf } from '../../../protocol/model/destinations.ts'
+import { USES_MAX } from '../../../protocol/model/listed-client.ts'
 import type { ChannelFacts, ConnectionFacts, ConsumerFacts, VhostConnection } from './types/clients.ts'
 
 /** This many items are sorted without a pause. */
@@ -87,4 +90,16 @@ export function* consumersOf(connections: Iterable<VhostConnection>): Iterable<L
     for (const channel of each.channels())
       for (const consumer of channel.consumers) yield { connection, channel, consumer }
   }
+}
+
+/** A connection's name in the tools: the name that its client has chosen, or else its user, and its address. */
+export function clientNameOf({ clientProperties, remote, user }: ConnectionFacts): string {
+  const { connection_name: name } = clientProperties
+  return `${(typeof name === 'string' && name.slice(0, 255)) || user}@${endpointText(remote)}`
+}
+
+/** The first few different queues and exchanges that a client uses, for the client list. */
+export function usesOf(vhost: string, all: readonly DestinationName[]): DestinationName[] {
+  const distinct = new Map(all.map((each) => [destinationKeyOf(each), each]))
+  return [...distinct.values()].slice(0, USES_MAX).map((each) => ({ ...each, vhost }))
 }

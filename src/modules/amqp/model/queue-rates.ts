@@ -59,6 +59,11 @@ export class QueueRates {
 
   of(queue: Queue): Rates {
     if (this.#meters.size >= WATCHED_MAX) this.watch(queue, 2 * WATCHED_MAX)
+    return this.measured(queue)
+  }
+
+  /** Like `of`, but starts no measurement, for a list of all queues. */
+  measured(queue: Queue): Rates {
     return this.#meters.get(queue)?.rates ?? NO_RATES
   }
 

@@ -1,7 +1,7 @@
 import type { QueueTotals } from '../../../broker/queues/model/queue-counts.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { isDirectReplyKey } from './direct-replies.ts'
-import type { ExchangeDefinition } from './types/definitions.ts'
+import { type ExchangeDefinition, TOPIC_EXCHANGE } from './types/definitions.ts'
 import { ROUTED } from './types/outcome.ts'
 
 /** The upper bounds of RabbitMQ's message size buckets, in bytes. */
@@ -12,12 +12,14 @@ class PublishCounts {
   received = 0
   /** Counts each message once per queue or stream that got it. */
   routed = 0
+  /** Messages without a destination, whether they were dropped or returned. */
+  unroutable = 0
+  /** When the last of them came, if that is a problem; else 0. Set only for exchanges. */
+  lastUnroutableMs = 0
 }
 
 /** Client activity counters for all virtual hosts since the broker opened. The queue engine has the other counters. */
 export class VhostTraffic extends PublishCounts {
-  /** Messages without a destination, whether they were dropped or returned. */
-  unroutable = 0
   /** The number of returned messages. This and the following counters cover only AMQP 0-9-1. */
   returned = 0
   confirmsAsked = 0
@@ -36,6 +38,12 @@ export class VhostTraffic extends PublishCounts {
   queuesCreated = 0
   queuesDeleted = 0
   readonly #byExchange = new WeakMap<ExchangeDefinition, PublishCounts>()
+  readonly #nowMs: () => number
+
+  constructor(nowMs: () => number) {
+    super()
+    this.#nowMs = nowMs
+  }
 
   get dropped(): number {
     return this.unroutable - this.returned
@@ -62,7 +70,8 @@ export class VhostTraffic extends PublishCounts {
     const routed = route.queues.length + route.streams.length
     this.received++
     this.routed += routed
-    if (!(route.outcome & ROUTED) && !isReply(route.message)) this.unroutable++
+    const isUnroutable = !(route.outcome & ROUTED) && !isReply(route.message)
+    if (isUnroutable) this.unroutable++
     this.bodyBytes += bodyBytes
     let size = 0
     while (bodyBytes > (SIZE_CLASSES[size] ?? bodyBytes)) size++
@@ -71,6 +80,10 @@ export class VhostTraffic extends PublishCounts {
     const own = this.#byExchange.get(exchange) ?? new PublishCounts()
     if (own.received++ === 0) this.#byExchange.set(exchange, own)
     own.routed += routed
+    if (!isUnroutable) return
+    own.unroutable++
+    // JMS, STOMP and MQTT topics use this exchange, and a topic without subscribers is normal.
+    if (exchange.name !== TOPIC_EXCHANGE) own.lastUnroutableMs = this.#nowMs()
   }
 }
 

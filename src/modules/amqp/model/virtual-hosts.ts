@@ -43,7 +43,7 @@ export class VirtualHosts {
     bindings: () => this.#parts.bytes.bindings,
   }
   readonly rates: QueueRates
-  readonly traffic = new VhostTraffic()
+  readonly traffic: VhostTraffic = new VhostTraffic(() => this.#parts.clock.nowMs())
   readonly replies: DirectReplies
   extension: VhostExtension | undefined
   /** Whether a virtual host belongs to another group or is moving there. `VhostDirectory` sets this. */

@@ -1,6 +1,7 @@
 import type { VhostLogin } from '../../../access/vhost-login.ts'
 import type { HeapEstimators } from '../../../base/heap-budget.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { Destinations } from '../../../broker/admin/reports/destinations.ts'
 import type { UpgradeFeature } from '../../../broker/admin/upgrade-feature.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import { JournaledMap } from '../../../broker/queues/journaled-map.ts'
@@ -74,6 +75,7 @@ export class TopicBridge implements VhostExtension, TimerFeature, UpgradeFeature
     topicFeeds.consumers.push(this.exchange, this.sessions)
     this.streams = new TopicStreams(access)
     this.delays = new DelayedMessages(access, feeds)
+    Destinations.of(broker).delayers = () => this.delays.delayers()
     this.mover = new QueueMover(access)
     parts.vhosts.extension = this
     parts.sessions.bridge = this.sessions

@@ -32,6 +32,8 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
         language: languageOf(software.name),
         version: software.version.slice(0, TEXT_LENGTH_MAX),
         protocol: 'kafka',
+        user: connection.caller.user,
+        library: software.name.slice(0, TEXT_LENGTH_MAX),
         heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + lastActiveMs),
       })
       if (producesAs !== undefined) yield rowOf('producer', producesAs)

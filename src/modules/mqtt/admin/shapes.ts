@@ -36,6 +36,8 @@ export const sessionShapes = {
     backlog: count('stored messages, also those in flight'),
     bytes: count('of their bodies'),
     dropped: count('since the last restart or leader change'),
+    takeovers: count('connections in a row that have replaced another with this client id'),
+    takenFrom: text('the address of the last replaced connection'),
     hasWill: booleanField(),
   }),
   MqttSubscription: objectOf({

@@ -34,6 +34,8 @@ export class ConnectedClient extends SessionSender<ClientParts> implements Sessi
   readonly user: string
   readonly address: string
   isResumed = false
+  /** Set if this connection has replaced another: how many did so in a row, when (engine time), and whose it was. */
+  takeovers: { readonly count: number; readonly lastMs: number; readonly address: string } | undefined
 
   constructor(parts: ClientParts, session: Session, link: SessionLink, request: ConnectRequest) {
     super(parts, session, link, request)

@@ -1,4 +1,5 @@
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { Destinations } from '../../../broker/admin/reports/destinations.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature } from '../../../broker/tables/lifecycle/broker-feature.ts'
 import { DEFAULT_VHOST } from '../../../protocol/catalogue/vhosts.ts'
@@ -18,6 +19,8 @@ export class MqttModel implements BrokerFeature {
     broker
       .feature(amqpModel)
       .vhostDirectory.addContentCheck((name) => name === DEFAULT_VHOST && this.sessions.isUsed)
+    Destinations.of(broker).add(this.sessions.destinations)
+    broker.clients.addListSource(() => this.sessions.destinations.listed())
     // The order of broker features matters here; test/feature-order.test.ts explains why.
     broker.addBefore(broker.stats, this.devices)
     broker.addBefore(broker.catalogue, this.sessions)

@@ -1,6 +1,7 @@
 import { nameOfLoginKey } from '../../../auth/identity.ts'
 import { MqError } from '../../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
+import { RECENT_TROUBLE_MS } from '../../../protocol/model/destinations.ts'
 import { type ClientParts, ConnectedClient } from './connected-client.ts'
 import { QUEUE_NAMESPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
@@ -27,6 +28,7 @@ export class SessionLifecycle {
     const { backlogs, subscriptions, table, totals, wheel } = this.#parts
     const { clientId, expirySeconds } = request
     this.#checkConnectRequest(request)
+    const takeovers = this.#takeoversOf(this.clients.get(clientId))
     const resumed = this.#replaceConnection(request)
     const session = resumed ?? table.create(clientId, expirySeconds > 0)
     const queue = backlogs.find(session)
@@ -37,6 +39,7 @@ export class SessionLifecycle {
     }
     const client = new ConnectedClient(this.#parts, session, link, request)
     client.isResumed = resumed !== undefined
+    client.takeovers = takeovers
     session.user = request.user === session.name ? session.name : request.user
     session.expirySeconds = expirySeconds
     session.outlet = client
@@ -119,6 +122,13 @@ export class SessionLifecycle {
         'notWritable',
         `the broker has reached its limit of ${setup.limits.sessionsMax} sessions`,
       )
+  }
+
+  #takeoversOf(replaced: ConnectedClient | undefined): ConnectedClient['takeovers'] {
+    if (!replaced) return undefined
+    const [lastMs, before] = [this.#parts.engine.nowMs, replaced.takeovers]
+    const count = before && lastMs - before.lastMs < RECENT_TROUBLE_MS ? before.count + 1 : 1
+    return { count, lastMs, address: replaced.link.facts().address }
   }
 
   /** Closes any older connection with this client id. @returns the existing session, if it is resumed */

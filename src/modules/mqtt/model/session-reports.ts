@@ -39,6 +39,8 @@ export class SessionReports {
       backlogBytes: backlogs.find(session)?.lists()[0]?.bytes ?? 0,
       inFlight: client?.inFlight ?? 0,
       dropped: session.dropped,
+      takeovers: client?.takeovers?.count,
+      takenFrom: client?.takeovers?.address,
       hasWill: wills.has(clientId),
     }
   }

@@ -9,6 +9,7 @@ import { Backlogs } from './delivery/backlogs.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { Router } from './delivery/router.ts'
 import { type MessageTail, PublishPipeline } from './publish-pipeline.ts'
+import { SessionDestinations } from './session-destinations.ts'
 import { SessionLifecycle } from './session-lifecycle.ts'
 import { SessionReports } from './session-reports.ts'
 import { type BaseParts, QUEUE_NAMESPACES, type SessionSetup } from './state/parts.ts'
@@ -41,6 +42,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
   }
   readonly wheel: TimingWheel
   readonly reports: SessionReports
+  readonly destinations: SessionDestinations
   readonly #parts: DeliveryParts
   readonly #subscriptions: Subscriptions
   readonly #broadcasts: Broadcasts
@@ -81,6 +83,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
     this.#wills = new Wills(parts, this.#pipeline)
     this.#lifecycle = new SessionLifecycle({ ...parts, pipeline: this.#pipeline, subscriptions }, this.#wills)
     this.reports = new SessionReports({ ...parts, clients: this.#lifecycle.clients, wills: this.#wills })
+    this.destinations = new SessionDestinations(parts, this.#lifecycle.clients)
     engine.listen({ serving: () => this.#onTakeover(), reset: () => this.#reset() })
   }
 

@@ -8,7 +8,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { RemotingServer } from '../../../remoting/remoting-server.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { Gateway } from '../../contract/gateway.ts'
-import type { BrokerConfigPort } from '../../contract/management.ts'
+import { type BrokerConfigPort, NOTHING_VISIBLE, type Visibility } from '../../contract/management.ts'
 import { brokerInfoHandlers } from './admin/broker-info.ts'
 import { addCatalogueHandlers } from './admin/catalogue-requests.ts'
 import { coldReadHandlers } from './admin/cold-read-requests.ts'
@@ -67,6 +67,8 @@ export interface RocketmqGatewayParts {
   readonly extendedFacts?: () => Readonly<Record<string, string>>
   /** Returns what uses the disk space, as far as the sender may see it. Default: `SpaceHolders.text`. */
   readonly holdersFor?: (request: Request) => string
+  /** Returns which destinations and clients of the modules the sender may see. Default: none. */
+  readonly visibilityOf?: (request: Request) => Visibility
   /** Set at a Raft member, where this port owns the connections and passes their requests to the gateway. */
   readonly memberPort?: MemberPort | undefined
 }
@@ -165,7 +167,13 @@ export class RocketmqGateway implements Gateway {
     if (!this.#memberPort) void this.#server.close()
   }
 
-  #addHandlers({ budget, config, extendedFacts, holdersFor }: RocketmqGatewayParts): void {
+  #addHandlers({
+    budget,
+    config,
+    extendedFacts,
+    holdersFor,
+    visibilityOf = () => NOTHING_VISIBLE,
+  }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const { senders } = dispatcher
     const broker = this.#broker
@@ -197,9 +205,9 @@ export class RocketmqGateway implements Gateway {
       peerHandlers(calls),
       topicHandlers(broker, senders),
       groupHandlers(broker, senders),
-      connectionHandlers(broker, this.channels, budget),
+      connectionHandlers(broker, this.channels, budget, visibilityOf),
       consumeProgressHandlers(broker, this.channels, senders),
-      reportHandlers(broker, senders),
+      reportHandlers(broker, senders, visibilityOf),
       brokerInfoHandlers(
         broker,
         registration.claim,
@@ -212,7 +220,7 @@ export class RocketmqGateway implements Gateway {
       coldReadHandlers(broker, config),
       messageHandlers(broker, senders),
       importHandlers(broker, senders),
-      pendingHandlers(broker, senders),
+      pendingHandlers(broker, senders, visibilityOf),
       retryHandlers(broker),
       recallHandlers(broker),
       transactionHandlers(broker),

@@ -1,9 +1,10 @@
 import { endpointText } from '../../../base/written/address.ts'
+import { trafficInfoOf } from '../../../broker/admin/runtime-info.ts'
 import { ADVERTISED_INFO, TERNMQ_VERSION_INFO } from '../../../protocol/body/cluster-info.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
 import { roleCheck } from '../../contract/admin-handlers.ts'
 import type { GatewayContext, GatewayFactory } from '../../contract/gateway.ts'
-import type { AdminParts, VisibleQueues } from '../../contract/management.ts'
+import type { AdminParts, Visibility } from '../../contract/management.ts'
 import type { LeaderWait, Router, Service, ServiceContext } from '../../contract/service.ts'
 import { alertHandlers } from './admin/alert-requests.ts'
 import { protocolHandlers } from './admin/protocol-requests.ts'
@@ -18,8 +19,6 @@ import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
 import { RequestTable } from './requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
-
-const NO_QUEUES: VisibleQueues = { maySee: () => false, maySeeDeleted: () => false }
 
 /** The remoting protocol's service in one process. Its gateways also handle the server's admin requests. */
 export class RocketmqService implements Service {
@@ -55,22 +54,29 @@ export class RocketmqService implements Service {
         moduleVerdict: (test) => management.requests.map((each) => each.verdict?.(parts, test)).find(Boolean),
       },
       memberPort: this.#memberPort,
+      visibilityOf: (request) => visibilityOf(request),
       holdersFor: (request) =>
         broker.retention.holders.textFor(({ name, owner }) =>
           owner && 'vhost' in owner
-            ? visibleQueues(request).maySee(owner.vhost, name)
+            ? visibilityOf(request).sees({ kind: 'queue', vhost: owner.vhost, name })
             : (owner?.topics.some(gateway.senders.readableTopics(request)) ?? true),
         ),
       extendedFacts: () => ({
         [ADVERTISED_INFO]: endpointText(broker.settings.advertised),
         ...management.facts(),
+        ...trafficInfoOf(broker),
         [TERNMQ_VERSION_INFO]: broker.store.features.release.version,
       }),
     })
     const parts: AdminParts = { access, broker, cluster, management, senders: gateway.senders }
-    const ofQueues = management.requests.find((each) => each.visibleQueues)
-    const visibleQueues = (request: Request): VisibleQueues =>
-      ofQueues?.visibleQueues?.(parts, request) ?? NO_QUEUES
+    const visibilityOf = (request: Request): Required<Visibility> => {
+      const all = management.requests.flatMap((each) => each.visibility?.(parts, request) ?? [])
+      return {
+        sees: (name) => all.some((each) => each.sees(name)),
+        seesFormer: (name) => all.some((each) => each.seesFormer?.(name) ?? each.sees(name)),
+        seesClient: (client) => all.some((each) => each.seesClient?.(client)),
+      }
+    }
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
     for (const family of management.accountHandlers(broker)) gateway.add(family)
     gateway.add(protocolHandlers(management.protocols))
@@ -80,7 +86,7 @@ export class RocketmqService implements Service {
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(tierHandlers(broker))
     gateway.add(trendHandlers(broker))
-    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer), visibleQueues))
+    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer), visibilityOf))
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
     if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))
     return gateway

@@ -66,8 +66,19 @@ const consumers = verb('queue', 'consumers', {
   mcp: { about: 'The consumers of one AMQP queue.', paging: 'own' },
   run: async (context, input) =>
     pageTable(await askHosts(context, amqpCalls.TERN_LIST_QUEUE_CONSUMERS, input), input, {
-      shown: ['consumer', 'address', 'user', 'channel', 'prefetch', 'needsAck', 'isActive'],
-      spare: ['channel', 'needsAck', 'user'],
+      shown: [
+        'consumer',
+        'client',
+        'address',
+        'user',
+        'channel',
+        'prefetch',
+        'unacked',
+        'stalledSeconds',
+        'needsAck',
+        'isActive',
+      ],
+      spare: ['channel', 'needsAck', 'address', 'user', 'consumer'],
     }),
 })
 

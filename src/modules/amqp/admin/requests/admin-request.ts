@@ -4,12 +4,15 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
+import type { DestinationName } from '../../../../protocol/model/destinations.ts'
+import type { ListedClient } from '../../../../protocol/model/listed-client.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
-import type { AdminParts, VisibleQueues } from '../../../contract/management.ts'
+import type { AdminParts, Visibility } from '../../../contract/management.ts'
 import type { DefinitionEntries } from '../../amqp091/management/definitions/definition-entries.ts'
 import { VhostPermit } from '../../model/access/vhost-permit.ts'
 import { type AmqpModel, amqpModel } from '../../model/amqp-model.ts'
 import { type Actor, OPERATOR } from '../../model/types/clients.ts'
+import { DEFAULT_EXCHANGE } from '../../model/types/vhost-reports.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
 
 /** Handles an admin request for virtual hosts, and returns the response body. */
@@ -18,7 +21,7 @@ export type VhostOperation = (request: Request, adminRequest: AdminRequest) => o
 export type VhostOperations<Name extends string> = Readonly<Record<Name, VhostOperation>>
 
 /** One admin request, with the rights that its sender would have over AMQP. */
-export class AdminRequest implements Actor, VisibleQueues {
+export class AdminRequest implements Actor, Visibility {
   readonly broker: Broker
   readonly amqp: AmqpModel
   readonly #parts: AdminParts
@@ -88,20 +91,26 @@ export class AdminRequest implements Actor, VisibleQueues {
     return isSeen ? this.amqp.vhostDirectory.otherGroupOf(vhost) : undefined
   }
 
-  maySee(vhost: string, name: string): boolean {
+  sees({ kind, name, vhost = '' }: DestinationName): boolean {
+    if (kind !== 'queue' && kind !== 'exchange') return false
     const host = this.amqp.vhosts.find(vhost)
-    return (
-      host !== undefined &&
-      this.#login !== undefined &&
-      new VhostPermit(this.#login, host).sees('queue', name)
+    if (!host || !this.#login) return false
+    return new VhostPermit(this.#login, host).sees(
+      kind,
+      kind === 'exchange' && name === DEFAULT_EXCHANGE ? '' : name,
     )
   }
 
-  /** Whether the user may see a queue's name. If its virtual host was deleted, only administrators may. */
-  maySeeDeleted(vhost: string, name: string): boolean {
-    return this.amqp.vhosts.find(vhost)
-      ? this.maySee(vhost, name)
-      : this.#login?.hasTag('administrator') === true
+  /** If the virtual host was deleted, only administrators may see its names. */
+  seesFormer(name: DestinationName): boolean {
+    if (name.vhost === undefined || this.amqp.vhosts.find(name.vhost)) return this.sees(name)
+    return this.#login?.hasTag('administrator') === true
+  }
+
+  seesClient({ user, vhost }: ListedClient): boolean {
+    const login = this.#login
+    if (vhost === undefined || !login) return false
+    return user === login.name || login.hasTag('administrator') || login.hasTag('monitoring')
   }
 
   requirePort(): void {

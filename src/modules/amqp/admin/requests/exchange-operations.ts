@@ -50,8 +50,11 @@ export const exchangeOperations: VhostOperations<RequestName> = {
 
 function rowOf(host: VirtualHost, exchange: ExchangeDefinition): object {
   const { isAutoDelete, isDurable, isInternal, name, type } = exchange
+  const counts = host.state.parts.traffic.of(exchange)
   return {
     ...{ vhost: host.name, exchange: name || DEFAULT_EXCHANGE, type, isDurable, isAutoDelete, isInternal },
+    published: counts?.received ?? 0,
+    unroutable: counts?.unroutable ?? 0,
     arguments: exchange.arguments,
     policy: host.exchanges.policiesOf(exchange).policy,
   }

@@ -3,7 +3,7 @@ import { endpointText } from '../../../../base/written/address.ts'
 import { roundedRate } from '../../../../broker/admin/reports/report-page.ts'
 import { trendRangeOf, trendsOf } from '../../../../broker/admin/reports/trends.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import { consumersOf } from '../../model/listing.ts'
+import { clientNameOf, consumersOf } from '../../model/listing.ts'
 import { amountsOf } from '../../model/queue-census.ts'
 import { OPERATOR } from '../../model/types/clients.ts'
 import { QUEUE_ORDERS } from '../../model/types/vhost-reports.ts'
@@ -42,8 +42,9 @@ export const queueOperations: VhostOperations<RequestName> = {
 
   TERN_GET_QUEUE_TREND(request, adminRequest) {
     const [vhost, name] = [request.text('vhost'), request.optionalText('queue') ?? '']
-    // Try `maySee` first, because `openVhost` fails on a follower, which has not loaded the queues.
-    if (!adminRequest.maySee(vhost, name)) adminRequest.openVhost().permit.checkInspect('queue', name)
+    // Try `sees` first, because `openVhost` fails on a follower, which has not loaded the queues.
+    if (!adminRequest.sees({ kind: 'queue', vhost, name }))
+      adminRequest.openVhost().permit.checkInspect('queue', name)
     return trendsOf(adminRequest.broker).read({ kind: 'queue', vhost, name }, trendRangeOf(request))
   },
 
@@ -60,10 +61,12 @@ export const queueOperations: VhostOperations<RequestName> = {
         consumer.queue === queue.name && (seesOthers || connection.user === login.name),
       rowOf: ({
         channel,
-        connection: { remote, user },
-        consumer: { isActive, isExclusive, needsAck, prefetch, tag },
+        connection,
+        consumer: { isActive, isExclusive, needsAck, prefetch, tag, unacked },
       }) => ({
-        ...{ consumer: tag, address: endpointText(remote), user, channel: channel.number },
+        ...{ consumer: tag, client: clientNameOf(connection), channel: channel.number },
+        ...{ address: endpointText(connection.remote), user: connection.user },
+        ...(unacked && { unacked: unacked.count, stalledSeconds: Math.floor(unacked.stalledMs / 1000) }),
         ...{ prefetch, needsAck, isExclusive, isActive },
       }),
     })

@@ -26,7 +26,12 @@ const operations: Readonly<Record<RequestName, VhostOperation>> = {
   async TERN_REPORT_QUEUES(_, adminRequest): Promise<QueueReport> {
     const report = await queueCensus(adminRequest.broker)
     const unattended = report.largest.filter(({ consumers, ready }) => ready > 0 && consumers === 0)
-    return { ...report, largest: unattended.filter(({ queue, vhost }) => adminRequest.maySee(vhost, queue)) }
+    return {
+      ...report,
+      largest: unattended.filter(({ queue, vhost }) =>
+        adminRequest.sees({ kind: 'queue', vhost, name: queue }),
+      ),
+    }
   },
 }
 
@@ -37,5 +42,5 @@ export const amqpRequests: AdminRequests = {
       operations[name](request, new AdminRequest(parts, request)),
     ),
   verdict: vhostVerdict,
-  visibleQueues: (parts, request) => new AdminRequest(parts, request),
+  visibility: (parts, request) => new AdminRequest(parts, request),
 }

@@ -33,7 +33,9 @@ export class Channel extends ChannelOutput {
   /** The channel's consumer state. Undefined until the `deliveries` getter creates it. */
   consuming: Deliveries | undefined
   lastQueue = ''
-  hasPublished = false
+  /** The exchange and routing key of the last published message. */
+  lastExchange: string | undefined
+  lastKey = ''
   /** Whether the next wait for this channel's changes (`stored()`) includes an fsync. */
   needsSync: SyncNeed = false
   /** Whether the next wait for this channel's changes (`stored()`) fails if a replica is missing. */
@@ -64,7 +66,8 @@ export class Channel extends ChannelOutput {
     const { caller } = session.permit.login
     const isLimited = caller.hasQuota('send')
     if (isLimited) this.requireQuota('send')
-    this.hasPublished = true
+    this.lastExchange = message.exchange
+    this.lastKey = message.key
     try {
       resolveReplyAddress(message)
       this.#checkPublish(message)
@@ -129,7 +132,7 @@ export class Channel extends ChannelOutput {
     const { confirms, consuming, transaction } = this
     return {
       number: this.number,
-      hasPublished: this.hasPublished,
+      hasPublished: this.lastExchange !== undefined,
       mode: (confirms && 'confirm') ?? (transaction && 'transaction') ?? 'plain',
       prefetch: consuming?.prefetch ?? 0,
       globalPrefetch: consuming?.globalPrefetch ?? 0,

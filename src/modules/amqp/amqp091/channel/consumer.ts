@@ -103,6 +103,7 @@ export class Consumer implements Receiver, DeliveryHolder {
       tag: this.#tag,
       queue: this.queue.name,
       isActive: this.subscription.isActive,
+      unacked: this.subscription.unacked?.(),
       isExclusive: this.#isExclusive,
       needsAck: this.#needsAck,
       prefetch: this.prefetch,

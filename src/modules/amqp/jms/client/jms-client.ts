@@ -44,7 +44,7 @@ export class JmsClient<Token> extends VhostSession<Token> {
     isAwaited: boolean = token !== undefined,
   ): void {
     const { destinations, message } = sending
-    this.hasSent = true
+    this.lastSentTo = destinations
     try {
       if (destinations.length > 1) this.#markComposite(sending)
       if (destinations[0] && isScheduler(destinations[0])) {

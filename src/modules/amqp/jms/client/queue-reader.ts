@@ -98,6 +98,7 @@ export class QueueReader implements Receiver {
       prefetch,
       queue: this.queue.name,
       isActive: this.subscription.isActive,
+      unacked: this.subscription.unacked?.(),
       isExclusive: this.isExclusive,
       needsAck: !isPresettled,
       arguments: selector ? { [SELECTOR_ARGUMENT]: selector } : NO_FIELDS,

@@ -6,6 +6,8 @@ import { SendWindow } from '../../../contract/send-window.ts'
 import { VhostDenial, VhostPermit } from '../../model/access/vhost-permit.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import { JMS_FEATURE } from '../../model/jms/jms-state.ts'
+import { type Destination, exchangeOf, keyOf } from '../../model/jms-message/destination.ts'
+import { usesOf } from '../../model/listing.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
 import type { ChannelFacts, ConnectionFacts, VhostConnection } from '../../model/types/clients.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
@@ -50,7 +52,8 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
   isEnded = false
   /** Set if `end` needs several turns. Resolves when the cleanup is complete. */
   ending: Promise<void> | undefined
-  protected hasSent = false
+  /** Where the client has last sent to. Undefined before its first message. */
+  protected lastSentTo: readonly Destination[] | undefined
   readonly #connectedMs: number
   /** The keys under which this connection has claimed its client id and connection id in `JmsState.holders`. */
   readonly #claims: readonly string[]
@@ -197,16 +200,29 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
   /** Lists the connection for the admin tools. An unused connection counts as a producer. */
   *listed(): Iterable<ListedClient> {
     const { address, lastActiveMs } = this.peer
-    const { clientId, language, version } = this.greeting
+    const { clientId, language, product, version } = this.greeting
     const { clock } = this.parts.broker.host
+    // A STOMP client names no library, and its version is that of the protocol.
+    const library = product.slice(0, SHOWN_LENGTH) || (version && this.parts.access.protocol.toUpperCase())
     const row = {
       ...{ address, language, group: '', version: version.slice(0, SHOWN_LENGTH) },
       client: `${clientId || this.permit.login.name}@${address}`,
+      ...{ user: this.permit.login.name, vhost: this.host.name, library },
       protocol: this.parts.access.protocol,
       heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + lastActiveMs),
     }
-    if (this.consumers.size === 0 || this.hasSent) yield { ...row, kind: 'producer' }
-    if (this.consumers.size > 0) yield { ...row, kind: 'consumer' }
+    const targets = (this.lastSentTo ?? []).map((each) => {
+      const exchange = exchangeOf(each)
+      return exchange === ''
+        ? ({ kind: 'queue', name: keyOf(each) } as const)
+        : ({ kind: 'exchange', name: exchange } as const)
+    })
+    const queues = [...this.consumers]
+      .flatMap(({ readers }) => [...readers.values()])
+      .map(({ queue }) => ({ kind: 'queue', name: queue.name }) as const)
+    if (this.consumers.size === 0 || this.lastSentTo)
+      yield { ...row, kind: 'producer', uses: usesOf(row.vhost, targets) }
+    if (this.consumers.size > 0) yield { ...row, kind: 'consumer', uses: usesOf(row.vhost, queues) }
   }
 }
 

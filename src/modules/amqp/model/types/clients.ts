@@ -1,5 +1,6 @@
 import type { VhostLogin } from '../../../../access/vhost-login.ts'
 import type { Endpoint } from '../../../../base/host.ts'
+import type { Unacked } from '../../../../broker/queues/model/unacked-watch.ts'
 import type { Table } from './table.ts'
 
 /** A client's permission for RocketMQ and Kafka topics. */
@@ -74,4 +75,5 @@ export interface ConsumerFacts extends ConsumerOptions {
   readonly tag: string
   readonly queue: string
   readonly isActive: boolean
+  readonly unacked?: Unacked | undefined
 }

@@ -3,6 +3,7 @@ import { timerOutMsAt } from '../../../../broker/send/timer/timer-message.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { PropertyName, propertiesText } from '../../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import type { DestinationName } from '../../../../protocol/model/destinations.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
 import { DELAYED_TYPE, type ExchangeDefinition } from '../../../amqp/model/types/definitions.ts'
@@ -10,6 +11,7 @@ import { REFUSED, ROUTED } from '../../../amqp/model/types/outcome.ts'
 import type { Table } from '../../../amqp/model/types/table.ts'
 import { invalidRequest } from '../../../amqp/model/types/vhost-error.ts'
 import type { Route } from '../../../amqp/model/types/vhost-extension.ts'
+import { DEFAULT_EXCHANGE } from '../../../amqp/model/types/vhost-reports.ts'
 import type { VirtualHost } from '../../../amqp/model/virtual-host.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import { dueTopicOf, UNLIMITED_RETENTION } from '../topics/vhost-topics.ts'
@@ -118,6 +120,15 @@ export class DelayedMessages {
     this.#feeds.close(name)
     this.sends.forget(name)
     void this.#access.vhostTopics.delete(name)
+  }
+
+  /** The exchanges that can delay messages, by the name of their private topic. */
+  delayers(): Map<string, DestinationName> {
+    const found = new Map<string, DestinationName>()
+    for (const { exchanges, name: vhost } of this.#access.parts.vhosts.all())
+      for (const { name } of [...exchanges.all()].filter(hasDueTopic))
+        found.set(dueTopicOf(vhost, name), { kind: 'exchange', vhost, name: name || DEFAULT_EXCHANGE })
+    return found
   }
 
   serving(): void {

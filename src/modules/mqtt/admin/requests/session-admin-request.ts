@@ -3,7 +3,7 @@ import type { Broker } from '../../../../broker/broker.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { requireLoaded, requireLocalVhost, requirePort } from '../../../amqp/admin/requests/admin-request.ts'
-import type { AdminParts } from '../../../contract/management.ts'
+import type { AdminParts, Visibility } from '../../../contract/management.ts'
 import { DeviceGate } from '../../model/devices/device-gate.ts'
 import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
@@ -28,23 +28,17 @@ export class SessionAdminRequest {
 
   /** @throws MqError noPermission if the request would bypass MQTT's logins; busy while the sessions are loading */
   constructor(parts: AdminParts, request: Request) {
-    const { access, broker, management, senders } = parts
-    const { config, hostAccounts: accounts } = management
-    const gate = new DeviceGate({ access, accounts, broker, settings: deviceSettingsIn(config.properties()) })
-    const caller = senders.callerOf(request)
-    if (gate.isGuarded && !config.mayChange(request.peer))
-      throw caller.deny(
-        'MQTT has users or rules, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
-      )
+    const { broker, management, senders } = parts
+    const { hostAccounts: accounts } = management
+    const { caller, gate, isRestricted, refusal } = admissionOf(parts, request)
+    if (refusal) throw caller.deny(refusal)
     requireLoaded(broker)
     requireLocalVhost(broker)
     const { user = '' } = caller
     this.broker = broker
     this.caller = caller
-    this.isRestricted = access.authority !== undefined && !caller.principal?.isSuper
+    this.isRestricted = isRestricted
     this.#parts = parts
-    if (this.isRestricted && broker.feature(mqttModel).devices.passwords.get(user) !== undefined)
-      throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
     const source = senders.sourceOf(request)
     const own = gate.permitOf(caller.loginKey, '', source)
     // If only MQTT requires logins, do not bridge the message to topics or queues, which anyone could read.
@@ -66,4 +60,30 @@ export class SessionAdminRequest {
   requireMqttPort(): void {
     requirePort(this.#parts, 'mqtt', 1883)
   }
+}
+
+/** Shows sessions to those who may list them: with `Get` on the cluster, unless the commands for MQTT refuse them. */
+export function sessionVisibility(parts: AdminParts, request: Request): Visibility {
+  const { caller, refusal } = admissionOf(parts, request)
+  const resource = { type: 'Cluster', name: parts.broker.settings.brokerClusterName } as const
+  const mayList = !refusal && caller.mayDo({ resource, anyOf: ['Get'] }, true)
+  return { sees: ({ kind }) => mayList && (kind === 'session' || kind === 'share') }
+}
+
+/** Decides whether a request's sender may use the commands for MQTT. If not, `refusal` has the reason. */
+function admissionOf(
+  { access, broker, management: { config, hostAccounts: accounts }, senders }: AdminParts,
+  request: Request,
+): { caller: Caller; gate: DeviceGate; isRestricted: boolean; refusal: string | undefined } {
+  const gate = new DeviceGate({ access, accounts, broker, settings: deviceSettingsIn(config.properties()) })
+  const caller = senders.callerOf(request)
+  const { user = '' } = caller
+  const isRestricted = access.authority !== undefined && !caller.principal?.isSuper
+  let refusal: string | undefined
+  if (gate.isGuarded && !config.mayChange(request.peer))
+    refusal =
+      'MQTT has users or rules, but this port has none: run the command on the machine of the broker, or set authenticationEnabled'
+  else if (isRestricted && broker.feature(mqttModel).devices.passwords.get(user) !== undefined)
+    refusal = `user '${user}' may not use the commands for MQTT: a device user has the same name`
+  return { caller, gate, isRestricted, refusal }
 }

@@ -94,6 +94,7 @@ function rowOf(session: SessionReport): SessionRow {
     ...{ session: session.clientId, state: stateOf(session), sinceMs, user, ...link },
     ...{ subscriptions: session.subscriptionCount, backlog, bytes: session.backlogBytes, inFlight, dropped },
     ...(expirySeconds !== NO_EXPIRY_SECONDS && { expirySeconds }),
+    ...(session.takeovers && { takeovers: session.takeovers, takenFrom: session.takenFrom }),
     hasWill,
   }
 }

@@ -5,7 +5,7 @@ import { sessionsReport } from '../../model/session-census.ts'
 import { deviceCalls, sessionCalls } from '../calls.ts'
 import { deviceHandlers, mqttVerdict } from './device-requests.ts'
 import { messageOperations } from './message-operations.ts'
-import { SessionAdminRequest, type SessionOperations } from './session-admin-request.ts'
+import { SessionAdminRequest, type SessionOperations, sessionVisibility } from './session-admin-request.ts'
 import { sessionOperations } from './session-operations.ts'
 import { Tails } from './tails.ts'
 
@@ -13,6 +13,7 @@ export const mqttRequests: AdminRequests = {
   calls: Object.values({ ...sessionCalls, ...deviceCalls }),
   handlers: (parts) => ({ ...sessionHandlers(parts), ...deviceHandlers(parts) }),
   verdict: mqttVerdict,
+  visibility: sessionVisibility,
 }
 
 function sessionHandlers(parts: AdminParts): HandlersByCode {

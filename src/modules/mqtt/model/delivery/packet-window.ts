@@ -19,6 +19,8 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
   #stages: Map<number, Qos2Stage> | undefined
   /** The QoS 2 packet ids whose next stage waits until the same journal entry is stored. */
   #batch: { readonly entryNumber: number; readonly ids: number[] } | undefined
+  /** Engine time of the first delivery or report after the last freed packet id; -1 until then. */
+  #stalledSinceMs = -1
   #lastId = 0
   #lastPubrelOrder = 0
 
@@ -39,6 +41,13 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
 
   protected get qos2InFlight(): number {
     return this.#stages?.size ?? 0
+  }
+
+  /** How long the client has had messages in flight, and has acknowledged none. */
+  stalledMs(nowMs: number): number {
+    if (this.inFlight === 0) return 0
+    if (this.#stalledSinceMs < 0) this.#stalledSinceMs = nowMs
+    return Math.max(nowMs - this.#stalledSinceMs, 0)
   }
 
   acknowledged(packetId: number): void {
@@ -81,6 +90,7 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
     this.#inFlightDeliveries ??= new Map()
     if (!this.#inFlightDeliveries.has(packetId)) this.parts.memory.count('deliveries', DELIVERY_BYTES)
     this.#inFlightDeliveries.set(packetId, delivery)
+    if (this.#stalledSinceMs < 0) this.#stalledSinceMs = this.parts.engine.nowMs
     if (qos === 2) this.#stages = (this.#stages ?? new Map()).set(packetId, 'sent')
   }
 
@@ -130,6 +140,7 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
 
   #free(packetId: number): void {
     if (!this.#inFlightDeliveries?.delete(packetId)) return
+    this.#stalledSinceMs = -1
     this.parts.memory.count('deliveries', -DELIVERY_BYTES)
     this.proceed()
   }

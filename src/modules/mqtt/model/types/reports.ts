@@ -61,6 +61,9 @@ export interface SessionReport {
   readonly inFlight: number
   /** The number of messages dropped for this session since this broker's takeover. */
   readonly dropped: number
+  /** How many connections in a row have replaced another, and the address of the last replaced one. */
+  readonly takeovers?: number | undefined
+  readonly takenFrom?: string | undefined
   readonly hasWill: boolean
 }
 

@@ -31,6 +31,7 @@ export async function listDelays(
   isShown: (topic: string) => boolean,
   countMax: number,
   permit?: ReadPermit,
+  showsTime?: (topic: string) => boolean,
 ): Promise<PendingList<PendingDelay>> {
   const isWanted = (delay: PendingDelay): boolean => isShown(delay.topic)
   const levels = await earliestLevelMessages(broker, isWanted, countMax, permit)
@@ -40,7 +41,7 @@ export async function listDelays(
     counted.reduce((sum, { count }) => sum + count, 0),
   )
   let count = 0
-  const records = new PendingRecords(broker, LIST_READS_MAX, permit)
+  const records = new PendingRecords(broker, LIST_READS_MAX, permit, showsTime)
   const timers =
     timerCount > 0
       ? await firstTimers(broker, records, (each) => isWanted(each) && ++count >= timerCount)

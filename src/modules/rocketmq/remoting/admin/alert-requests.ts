@@ -4,15 +4,10 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Peer } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Alerting } from '../../../../broker/tables/alerts/alerting.ts'
-import {
-  type Alert,
-  encodeAlertList,
-  isAboutQueue,
-  queueOfSubject,
-} from '../../../../protocol/body/alerts.ts'
+import { type Alert, destinationOfAlert, encodeAlertList } from '../../../../protocol/body/alerts.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import type { VisibleQueues } from '../../../contract/management.ts'
+import type { Visibility } from '../../../contract/management.ts'
 
 /** Maximum number of alerts per response, so that they fit into one frame. */
 const LISTED_MAX = 10_000
@@ -26,7 +21,7 @@ export const alertRequests = {
 export function alertHandlers(
   broker: Broker,
   mayChange: (peer: Peer) => boolean,
-  visibleQueues: (request: Request) => VisibleQueues,
+  visibilityOf: (request: Request) => Required<Visibility>,
 ): HandlersByCode {
   const alerting = (): Alerting => {
     if (broker.monitors.alerting) return broker.monitors.alerting
@@ -38,9 +33,11 @@ export function alertHandlers(
       const list = await alerting().list(countMax)
       const ended = (request.boolean('withEnded') && (await broker.monitors.trends?.endedAlerts())) || []
       const room = countMax - list.alerts.length
-      const queues = visibleQueues(request)
-      const isSeen = (alert: Alert): boolean =>
-        !isAboutQueue(alert) || queues.maySeeDeleted(...queueOfSubject(alert.subject))
+      const visibility = visibilityOf(request)
+      const isSeen = (alert: Alert): boolean => {
+        const destination = destinationOfAlert(alert)
+        return !destination || visibility.seesFormer(destination)
+      }
       const open = list.alerts.filter(isSeen)
       const alerts = [...ended.slice(Math.max(ended.length - room, 0)).filter(isSeen), ...open]
       return {

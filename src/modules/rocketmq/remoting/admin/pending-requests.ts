@@ -10,14 +10,23 @@ import {
   READ_ACTIONS,
 } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
+import { Destinations } from '../../../../broker/admin/reports/destinations.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { encodeKafkaTransactions } from '../../../../protocol/body/kafka-transactions.ts'
 import { encodeMessageProgress } from '../../../../protocol/body/message-progress.ts'
 import { encodePendingCounts } from '../../../../protocol/body/pending-counts.ts'
-import { encodePendingList, PENDING_COUNT_MAX } from '../../../../protocol/body/pending-messages.ts'
+import {
+  type DelayCount,
+  encodePendingList,
+  PENDING_COUNT_MAX,
+  type PendingDelay,
+  type PendingList,
+} from '../../../../protocol/body/pending-messages.ts'
 import { encodeKindOfRecord } from '../../../../protocol/body/record-kind.ts'
 import type { HandlersByCode, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { DestinationName } from '../../../../protocol/model/destinations.ts'
+import { NOTHING_VISIBLE, type Visibility } from '../../../contract/management.ts'
 import { messageProgress } from '../../model/admin/message-progress.ts'
 import { countPending } from '../../model/admin/pending-counts.ts'
 import { countDelays, listDelays } from '../../model/admin/pending-delays.ts'
@@ -40,19 +49,27 @@ export const pendingRequests = {
 } satisfies RequestDeclarations
 
 /** Handles requests about delayed messages, open transactions, and messages that a group has not consumed. */
-export function pendingHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
+export function pendingHandlers(
+  broker: Broker,
+  senders: SenderPermissions,
+  visibilityOf: (request: Request) => Visibility = () => NOTHING_VISIBLE,
+): HandlersByCode {
+  const delayersFor = (request: Request): Delayers => {
+    const visibility = visibilityOf(request)
+    return new Map(
+      [...Destinations.of(broker).delayers()].filter(([, exchange]) => visibility.sees(exchange)),
+    )
+  }
   return {
     [RequestCode.TERN_LIST_DELAYS]: async (request) => {
       const [wanted, isReadable] = [request.optionalText('topic'), senders.readableTopics(request)]
       const isShown = (topic: string): boolean => (wanted ?? topic) === topic && isReadable(topic)
-      return {
-        body: encodePendingList(
-          await listDelays(broker, isShown, countOf(request), senders.callerOf(request)),
-        ),
-      }
+      const [caller, delayers] = [senders.callerOf(request), delayersFor(request)]
+      const list = await listDelays(broker, isShown, countOf(request), caller, (topic) => delayers.has(topic))
+      return { body: encodeDelays(list, delayers) }
     },
     [RequestCode.TERN_COUNT_DELAYS]: async (request) => ({
-      body: encodePendingList(await countDelays(broker, senders.readableTopics(request))),
+      body: encodeDelays(await countDelays(broker, senders.readableTopics(request)), delayersFor(request)),
     }),
     [RequestCode.TERN_LIST_TRANSACTIONS]: async (request) => ({
       body: encodePendingList(
@@ -97,4 +114,15 @@ function countOf(request: Request): number {
   const count = request.integer('maxNum')
   if (count >= 1 && count <= PENDING_COUNT_MAX) return count
   throw new MqError('invalidParameter', `maxNum must be from 1 to ${PENDING_COUNT_MAX}, got ${count}`)
+}
+
+/** The exchanges that a sender may see, by the private topic for which their delayed messages wait. */
+type Delayers = ReadonlyMap<string, DestinationName>
+
+function encodeDelays(list: PendingList<PendingDelay | DelayCount>, delayers: Delayers): Buffer {
+  const entries = list.entries.map((entry) => {
+    const at = delayers.get(entry.topic ?? '')
+    return at ? { ...entry, exchange: at.name, vhost: at.vhost } : entry
+  })
+  return encodePendingList({ ...list, entries })
 }

@@ -9,13 +9,17 @@ import {
   unlessVisibleOnly,
 } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
+import { Destinations } from '../../../../broker/admin/reports/destinations.ts'
 import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
 import type { ReportPage } from '../../../../broker/admin/reports/report-page.ts'
 import { TopicReports } from '../../../../broker/admin/reports/topic-reports.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import { encodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { type ReportDetail, reportDetails } from '../../../../protocol/body/reports.ts'
 import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { DESTINATIONS_MAX, STUCK_MS } from '../../../../protocol/model/destinations.ts'
+import type { Visibility } from '../../../contract/management.ts'
 import { ParkedCount } from '../../model/admin/parked-count.ts'
 import type { SenderPermissions } from '../guard/sender-permissions.ts'
 import { BODY_BYTES_MAX, tableTooLargeError } from '../reply/whole-tables.ts'
@@ -32,10 +36,16 @@ export const reportRequests = {
     ),
   ),
   TERN_COUNT_PARKED: asQuery(onCluster('Get')),
+  TERN_REPORT_DESTINATIONS: asQuery(rightToListAll),
+  TERN_REPORT_TROUBLES: asQuery(onCluster('Get')),
 } satisfies RequestDeclarations
 
 /** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
-export function reportHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
+export function reportHandlers(
+  broker: Broker,
+  senders: SenderPermissions,
+  visibilityOf: (request: Request) => Visibility,
+): HandlersByCode {
   const [topics, groups, parked] = [
     new TopicReports(broker),
     GroupReports.of(broker),
@@ -57,6 +67,23 @@ export function reportHandlers(broker: Broker, senders: SenderPermissions): Hand
       return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request), visible }))
     },
     [RequestCode.TERN_COUNT_PARKED]: async () => ({ extFields: { count: String(await parked.read()) } }),
+    [RequestCode.TERN_REPORT_DESTINATIONS]: async (request) => {
+      const [topicNames, others] = [senders.visibleInReports(request), visibilityOf(request)]
+      const report = await Destinations.of(broker).report({
+        countMax: Math.min(Math.max(request.optionalInteger('max', 10), 1), DESTINATIONS_MAX),
+        contains: request.optionalText('contains'),
+        sees: (each) =>
+          each.kind === 'topic' ? (topicNames?.hasTopic(each.name) ?? true) : others.sees(each),
+        seesTotals: topicNames === undefined,
+      })
+      return { body: encodeJsonReport(report) }
+    },
+    [RequestCode.TERN_REPORT_TROUBLES]: async (request) => {
+      const [stuckMs, visibility] = [request.optionalInteger('stuckMs', STUCK_MS), visibilityOf(request)]
+      return {
+        body: encodeJsonReport(await Destinations.of(broker).troubles(stuckMs, (at) => visibility.sees(at))),
+      }
+    },
   }
 }
 

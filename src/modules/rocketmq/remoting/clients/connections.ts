@@ -25,13 +25,14 @@ import {
 import { encodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import { languageName } from '../../../../protocol/frame/language.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
-import type { HandlersByCode, Response } from '../../../../protocol/frame/request.ts'
+import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { CLOSED_COUNT, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts'
-import { WITH_LISTED } from '../../../../protocol/model/listed-client.ts'
+import { type ListedClient, WITH_LISTED } from '../../../../protocol/model/listed-client.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { ConnectionBudget } from '../../../../transport/connection-budget.ts'
+import { NOTHING_VISIBLE, type Visibility } from '../../../contract/management.ts'
 import { encodeGroupSubscription } from '../../model/bodies/group-subscription.ts'
 import { subscriptionOf } from '../../model/pull/implicit-subscription.ts'
 import { tableBody } from '../reply/whole-tables.ts'
@@ -70,6 +71,7 @@ export function connectionHandlers(
   broker: Broker,
   calls: ClientCalls,
   budget: ConnectionBudget,
+  visibilityOf: (request: Request) => Visibility = () => NOTHING_VISIBLE,
 ): HandlersByCode {
   const { clients, offsets, settings } = broker
   return {
@@ -109,7 +111,9 @@ export function connectionHandlers(
         }))
         return [group, producers] as const
       })
-      const listed = request.boolean(WITH_LISTED) ? clients.listed() : undefined
+      const listed = request.boolean(WITH_LISTED)
+        ? visibleClients(clients.listed(), visibilityOf(request))
+        : undefined
       return { body: encodeProducerTable(new Map(table), listed) }
     },
     [RequestCode.QUERY_TOPICS_BY_CONSUMER]: (request) => {
@@ -129,6 +133,16 @@ export function connectionHandlers(
       }
     },
   }
+}
+
+/** Leaves out the clients, users and destinations that the modules hide from a sender. */
+function visibleClients(all: readonly ListedClient[], visibility: Visibility): ListedClient[] {
+  return all.flatMap(({ session, vhost, ...client }) => {
+    if (session !== undefined && !visibility.sees({ kind: 'session', name: session })) return []
+    if (vhost !== undefined && !visibility.seesClient?.({ ...client, vhost }))
+      return { ...client, user: undefined, uses: undefined }
+    return { ...client, uses: client.uses?.filter((each) => each.kind === 'topic' || visibility.sees(each)) }
+  })
 }
 
 /** Handles the admin requests that the broker forwards to a client. */

@@ -1,0 +1,256 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { type ConfirmChannel, connect, type Message } from 'amqplib'
+import { connectAsync, type MqttClient } from 'mqtt'
+import { ClientError } from '#ternmq/client/client-error.ts'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+import { Operator } from './operator.ts'
+
+interface Site {
+  readonly system: TestSystem
+  readonly cli: Operator
+  channel(name: string, login?: string): Promise<ConfirmChannel>
+  device(clientId: string, options?: object): Promise<MqttClient>
+}
+
+/** The broker closes all connections at the end of the test. */
+async function start(t: TestContext, given = {}, isWatched = false): Promise<Site> {
+  const settings = { amqpListenPort: '0', mqttListenPort: '0', mqttSysIntervalSeconds: '0', ...given }
+  const system = await TestSystem.start(t, { settings, isWatched })
+  return {
+    system,
+    cli: new Operator(system),
+    async channel(name, login = 'guest:guest') {
+      const options = { clientProperties: { connection_name: name } }
+      return (await connect(`amqp://${login}@${system.addressOf('amqp')}`, options)).createConfirmChannel()
+    },
+    device: (clientId, options) =>
+      connectAsync(`mqtt://${system.addressOf('mqtt')}`, {
+        clientId,
+        clean: false,
+        reconnectPeriod: 0,
+        ...options,
+      }),
+  }
+}
+
+async function fill(channel: ConfirmChannel, queue: string, count: number): Promise<void> {
+  for (let index = 0; index < count; index++) channel.sendToQueue(queue, Buffer.from('1234'))
+  await channel.waitForConfirms()
+}
+
+/** A group with 3 unread messages, a queue with 6 and 1 dead letter, and an offline session with 2. */
+async function shop(t: TestContext): Promise<Site> {
+  const site = await start(t)
+  const { cli, system } = site
+  await cli.does('topic create orders --queues 1')
+  system.broker?.groups.put(subscriptionGroupConfig('billing'))
+  const client = await system.client()
+  const extFields = { consumerGroup: 'billing', topic: 'orders', queueId: '0', commitOffset: '0' }
+  for (const body of 'abc') await client.producer().send({ topic: 'orders', body })
+  await client.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
+    code: RequestCode.UPDATE_CONSUMER_OFFSET,
+    extFields,
+  })
+  const channel = await site.channel('shop')
+  await channel.assertQueue('failed')
+  await channel.assertQueue('invoices', { deadLetterExchange: '', deadLetterRoutingKey: 'failed' })
+  await fill(channel, 'invoices', 7)
+  channel.reject((await channel.get('invoices')) || assert.fail('no message'), false)
+  await until(async () => (await channel.checkQueue('failed')).messageCount === 1)
+  const lamp = await site.device('Lamp-1')
+  await lamp.subscribeAsync('set/+', { qos: 1 })
+  await cli.does('session disconnect Lamp-1', 'mqtt send set/a on', 'mqtt send set/a off')
+  return site
+}
+
+describe('the overview', () => {
+  it('adds up groups, queues and sessions, alike in status and top [sweep]', async (t) => {
+    const { cli } = await shop(t)
+    assert.deepEqual(await cli.sees('cluster overview', 'kind', 'name', 'state', 'backlog', 'deadLetters'), [
+      'queue invoices noMembers 6 0',
+      'group billing noMembers 3 0',
+      'session Lamp-1 offline 2 ',
+      'queue failed  0 1',
+      'topic orders  3 ',
+    ])
+    assert.deepEqual(await cli.sees('cluster overview --max 1', 'name'), ['invoices', 'failed', 'orders'])
+    for (const age of await cli.sees('cluster overview', 'ageSeconds')) assert.match(age, /^\d+$/)
+    assert.deepEqual(await cli.sees('status', 'backlog', 'deadLetters', 'brokersUp'), ['11 1 1'])
+    const totals = /All protocols: 11 unread messages, 1 dead letter, .* stored/
+    const status = (await cli.run('status')).out
+    assert.match(status, totals)
+    assert.match(status, /critical: No consumer of group billing/)
+    const top = (await cli.run('top', '--times', '1', '--interval-seconds', '1')).out
+    assert.match(top, totals)
+    assert.match(top, /^queue invoices .* 6$/m)
+    // 3 in the topic, 7 and the dead letter in queues, and 2 by MQTT
+    assert.deepEqual(await cli.sees('broker summary', 'inTotal', 'outTotal'), ['13 1'])
+  })
+
+  it('finds all kinds by name, and has only the groups of a broker without the report', async (t) => {
+    const { cli } = await shop(t)
+    await cli.does('exchange create Invoicing --type topic')
+    assert.deepEqual(await cli.sees('cluster search INVOIC', 'kind', 'name'), [
+      'queue invoices',
+      'exchange Invoicing',
+    ])
+    assert.deepEqual(await cli.sees('cluster search lamp', 'kind', 'broker'), ['session broker-a'])
+    cli.onRequest = ({ code }) => {
+      if (code === RequestCode.TERN_REPORT_DESTINATIONS || code === RequestCode.TERN_REPORT_TROUBLES)
+        throw new ClientError('notSupported', 'unknown request', { responseCode: 3 })
+    }
+    assert.deepEqual(await cli.sees('status', 'backlog'), ['3'])
+  })
+
+  it('takes the work queue behind a delay queue for no dead-letter queue', async (t) => {
+    const site = await start(t)
+    const channel = await site.channel('worker')
+    await channel.assertQueue('work')
+    await channel.assertQueue('wait', {
+      messageTtl: 60_000,
+      deadLetterExchange: '',
+      deadLetterRoutingKey: 'work',
+    })
+    await channel.consume('work', () => undefined)
+    await fill(channel, 'work', 2)
+    assert.deepEqual(await site.cli.sees('status', 'backlog', 'deadLetters'), ['2 0'])
+  })
+
+  it('names only what the rights of a user show [sweep]', async (t) => {
+    const site = await start(t, GUARDED)
+    const { cli } = site
+    cli.credentials = ROOT
+    await cli.does(
+      'acl create-user watcher --password watcher-secret',
+      'acl grant User:watcher Cluster:* Get',
+    )
+    await cli.does('acl create-user clerk --password clerk-secret', 'acl grant User:clerk Queue:open Sub')
+    await cli.does('topic create payroll --queues 1', 'message send payroll x')
+    const channel = await site.channel('hr', 'root:root-secret')
+    for (const name of ['open', 'salaries']) {
+      await channel.assertQueue(name)
+      await fill(channel, name, name.length)
+    }
+    await channel.consume('salaries', () => undefined)
+    channel.publish('amq.direct', 'nowhere', Buffer.from('x'))
+    await channel.waitForConfirms()
+    await site.device('lamp', { username: 'root', password: 'root-secret' })
+    const seen = async (): Promise<string[]> => [
+      ...(await cli.sees('cluster search a', 'name')).filter((name) => !name.startsWith('amq.')).sort(),
+      ...(await cli.sees('status', 'backlog')),
+    ]
+    const troubles = (): Promise<string[]> => cli.sees('cluster problems --stuck-seconds 0', 'kind')
+    assert.deepEqual(await seen(), ['lamp', 'payroll', 'salaries', '12'])
+    assert.deepEqual(await troubles(), ['stuckConsumer', 'unroutable', 'noConsumers'])
+    cli.credentials = { accessKey: 'watcher', secretKey: 'watcher-secret' }
+    assert.deepEqual(await seen(), ['lamp', 'payroll', '12'])
+    assert.deepEqual(await troubles(), [])
+    assert.doesNotMatch((await cli.run('cluster', 'overview', '--json')).out, /salaries|open/)
+    assert.deepEqual((await cli.sees('client list', 'protocol', 'user', 'uses')).slice(0, 2), [
+      'amqp  ',
+      'amqp  ',
+    ])
+    cli.credentials = { accessKey: 'clerk', secretKey: 'clerk-secret' }
+    assert.deepEqual(await seen(), ['4'])
+  })
+})
+
+it('the lists of delays name the exchange of a delayed AMQP message', async (t) => {
+  const { channel: open, cli } = await start(t)
+  const channel = await open('shop')
+  await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } })
+  channel.publish('later', '', Buffer.from('x'), { headers: { 'x-delay': 600_000 } })
+  await channel.waitForConfirms()
+  await until(
+    async () => (await cli.sees('delay summary', 'exchange', 'vhost', 'pending')).join() === 'later / 1',
+  )
+  assert.deepEqual(await cli.sees('delay list', 'exchange', 'vhost'), ['later /'])
+})
+
+describe('problems', () => {
+  const problems = (cli: Operator, ...fields: string[]): Promise<string[]> =>
+    cli.sees('cluster problems --stuck-seconds 0', ...fields)
+
+  it('name the client of a stuck queue until it acknowledges', async (t) => {
+    const { channel: open, cli } = await start(t)
+    const channel = await open('invoice-worker')
+    const held: Message[] = []
+    await channel.assertQueue('-jobs')
+    await channel.prefetch(2)
+    const { consumerTag } = await channel.consume('-jobs', (message) => void (message && held.push(message)))
+    await fill(channel, '-jobs', 5)
+    await until(() => held.length === 2)
+    assert.deepEqual(await cli.sees('cluster problems'), [])
+    assert.deepEqual(await problems(cli, 'severity', 'kind', 'count', 'command'), [
+      'critical stuckConsumer 2 ternmq queue consumers -- -jobs',
+    ])
+    assert.match(
+      (await problems(cli, 'finding')).join(),
+      /^Client invoice-worker@\S+ of queue -jobs .* 2 unacknowledged messages.* 5 messages, the oldest from /,
+    )
+    assert.deepEqual(await cli.sees('client list', 'kind', 'user', 'library', 'uses'), [
+      'consumer guest amqplib queue -jobs',
+      'producer guest amqplib queue -jobs',
+    ])
+    await channel.purgeQueue('-jobs')
+    assert.deepEqual(await problems(cli, 'severity'), ['warning'])
+    channel.ackAll()
+    await channel.checkQueue('-jobs')
+    assert.deepEqual(await problems(cli), [])
+    await channel.cancel(consumerTag)
+  })
+
+  for (const clean of [false, true])
+    it(`name a device that acknowledges nothing, with clean=${clean}`, async (t) => {
+      const { cli, device } = await start(t)
+      const pump = await device('pump', { clean })
+      pump.handleMessage = () => undefined
+      await pump.subscribeAsync('set', { qos: 1 })
+      await cli.does('mqtt send set a', 'mqtt send set b')
+      assert.deepEqual(await cli.sees('cluster problems'), [])
+      assert.deepEqual(await problems(cli, 'kind', 'session', 'count'), ['stuckSession pump 2'])
+      assert.deepEqual(await cli.sees('client list', 'client', 'kind', 'uses'), [
+        'pump consumer session pump',
+      ])
+      pump.end(true)
+    })
+
+  it('include unroutable messages and takeovers, also in doctor and alerts [sweep]', async (t) => {
+    const {
+      channel: open,
+      cli,
+      device,
+      system,
+    } = await start(t, { alertAfterMs: '0', alertCheckIntervalMs: '100' }, true)
+    const channel = await open('shop')
+    await channel.assertExchange('paid', 'direct')
+    for (const exchange of ['paid', 'paid', 'amq.topic']) channel.publish(exchange, 'typo', Buffer.from('x'))
+    await channel.waitForConfirms()
+    for (let count = 0; count < 5; count++) await device('twin')
+    assert.deepEqual(await problems(cli, 'kind', 'exchange', 'count'), ['unroutable paid 2'])
+    assert.deepEqual(await cli.sees('exchange show amq.topic', 'published', 'unroutable'), ['1 1'])
+    const { text } = await metricsPage(system.broker ?? assert.fail('no broker'))
+    assert.match(text, /^ternmq_exchanges_unroutable_total\S* 3$/m)
+    await device('twin')
+    assert.deepEqual((await problems(cli, 'kind', 'session', 'count'))[1], 'takeovers twin 5')
+    assert.deepEqual(await cli.sees('session show twin', 'takeovers'), ['5'])
+    assert.match(
+      (await cli.sees('doctor --read-only', 'finding')).join(),
+      /Exchange paid .*MQTT session twin was taken/,
+    )
+    const alerts = async (): Promise<string> =>
+      (await cli.sees('broker alerts', 'kind', 'subject'))
+        .filter((each) => /^(unr|take)/.test(each))
+        .sort()
+        .join()
+    await until(async () => (await alerts()) === 'takeovers twin,unroutable /paid')
+    await cli.does('session disconnect twin')
+    await until(async () => (await alerts()) === 'unroutable /paid')
+  })
+})
