@@ -3,9 +3,10 @@
 // that serves the dashboard. The overview is measured last, with 10,000 AMQP queues and 100,000 offline MQTT sessions
 // added, of which each has a message.
 
+import { once } from 'node:events'
+import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
-import { connectAsync } from 'mqtt'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import type { ApiVerb } from '#ternmq/admin/calls/offers.ts'
@@ -113,13 +114,9 @@ async function fillOthers(server: GrownServer, mqttPort: number): Promise<void> 
   })
   await server.command('exchange', 'send', 'amq.fanout', 'x')
   await mapConcurrently(names(SESSIONS), async (clientId) => {
-    const device = await connectAsync(`mqtt://127.0.0.1:${mqttPort}`, {
-      clientId,
-      clean: false,
-      reconnectPeriod: 0,
-    })
-    await device.subscribeAsync('all', { qos: 1 })
-    await device.endAsync()
+    // the broker closes a connection without requests after two minutes
+    if (clientId.endsWith('000')) await server.connection.maxOffset(topicOf(0), 0)
+    await leaveSession(mqttPort, clientId)
   })
   await server.command('mqtt', 'send', 'all', 'x')
   const hasAll = async (): Promise<boolean> =>
@@ -127,6 +124,28 @@ async function fillOthers(server: GrownServer, mqttPort: number): Promise<void> 
       await server.command('session', 'list', '--sort', 'backlog', '--skip', String(SESSIONS - 1), '--json')
     ).match(/"backlog": ?0/)
   await poll(hasAll, { what: 'the message in all sessions', withinMs: 120_000, everyMs: 1000 })
+}
+
+/** Sends CONNECT without a clean session, SUBSCRIBE to `all` with QoS 1, and DISCONNECT of MQTT 3.1.1 at once. */
+async function leaveSession(port: number, clientId: string): Promise<void> {
+  const { length } = clientId
+  const login = [
+    0x10,
+    12 + length,
+    0,
+    4,
+    ...Buffer.from('MQTT'),
+    4,
+    0,
+    0,
+    0,
+    0,
+    length,
+    ...Buffer.from(clientId),
+  ]
+  const socket = createConnection(port, '127.0.0.1').resume()
+  socket.write(Buffer.from([...login, 0x82, 8, 0, 1, 0, 3, ...Buffer.from('all'), 1, 0xe0, 0]))
+  await once(socket, 'close')
 }
 
 async function run(client: Client, words: string, rowCount: number): Promise<void> {

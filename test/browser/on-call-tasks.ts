@@ -182,7 +182,7 @@ async function otherViews({ another }: CheckParts, origin: string): Promise<void
     const other = await another(options, origin)
     for (const route of ['', 'clients']) {
       await other.visit(route)
-      await other.page.getByRole('link', { name: 'pump-7' }).waitFor()
+      await other.page.getByRole('link', { name: 'pump-7' }).first().waitFor()
       await other.examine(`on-call-${route || 'overview'}-${name}`)
     }
     await other.page.goto('about:blank')

@@ -173,6 +173,14 @@ it('the lists of delays name the exchange of a delayed AMQP message', async (t) 
   assert.deepEqual(await cli.sees('delay list', 'exchange', 'vhost'), ['later /'])
 })
 
+it('a record from MQTT has the address of its device', async (t) => {
+  const { cli, device } = await start(t)
+  await cli.does('topic create plant --queues 1')
+  await (await device('pump')).publishAsync('plant/pump', 'on', { qos: 1 })
+  const [address] = await cli.sees('session show pump', 'address')
+  assert.deepEqual(await cli.sees('message browse plant', 'bornHost'), [address])
+})
+
 describe('problems', () => {
   const problems = (cli: Operator, ...fields: string[]): Promise<string[]> =>
     cli.sees('cluster problems --stuck-seconds 0', ...fields)

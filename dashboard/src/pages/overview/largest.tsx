@@ -99,10 +99,7 @@ function Largest({ by, columns, countMax, empty, query, title }: LargestProps): 
             .filter((row) => (row[by] ?? 0) > 0 && (by === 'bytes' || row.kind !== 'topic'))
             .sort((one, other) => (other[by] ?? 0) - (one[by] ?? 0))
             .slice(0, countMax)}
-          columns={[
-            { title: t('Name'), key: 'name', cell: nameOf },
-            ...columns,
-          ]}
+          columns={[{ title: t('Name'), key: 'name', cell: nameOf }, ...columns]}
         />
       )}
     </VerbPanel>

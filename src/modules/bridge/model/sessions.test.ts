@@ -58,7 +58,12 @@ function device(test: TestBridge, filter = 'none', limits: Partial<SessionPermit
     send: (message, note) => got.push(`${message.key} ${qosOf(note)} ${textOf(message)}`) > 0,
     sendRelease: never,
     close: never,
-    facts: () => assert.fail('not listed'),
+    facts: () => ({
+      address: '127.0.0.1:50000',
+      protocol: 'MQTT 5.0',
+      transport: 'tcp',
+      keepAliveSeconds: 0,
+    }),
   }
   test.hosts.formats.add(FORMAT)
   const client = test.broker

@@ -1,6 +1,7 @@
 import { nameOfLoginKey } from '../../../auth/identity.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { hostBytes } from '../../../protocol/message/message-codec.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { SessionSender } from './delivery/session-sender.ts'
 import type { PublishPipeline } from './publish-pipeline.ts'
@@ -36,12 +37,23 @@ export class ConnectedClient extends SessionSender<ClientParts> implements Sessi
   isResumed = false
   /** Set if this connection has replaced another: how many did so in a row, when (engine time), and whose it was. */
   takeovers: { readonly count: number; readonly lastMs: number; readonly address: string } | undefined
+  #bornHost: Buffer | undefined
 
   constructor(parts: ClientParts, session: Session, link: SessionLink, request: ConnectRequest) {
     super(parts, session, link, request)
     this.clientId = session.name
     this.user = request.user
     this.address = request.address
+  }
+
+  get bornHost(): Buffer | undefined {
+    // A record cannot store an address with a zone, such as `fe80::1%eth0`.
+    if (!this.#bornHost && /^[\da-f]*[.:][\da-f.:]+$/i.test(this.address))
+      this.#bornHost = hostBytes({
+        ip: this.address,
+        port: Number(/:(\d+)$/.exec(this.link.facts().address)?.[1] ?? 0),
+      })
+    return this.#bornHost
   }
 
   get outcome(): number {

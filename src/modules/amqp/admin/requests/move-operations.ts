@@ -101,7 +101,8 @@ export const moveOperations: VhostOperations<RequestName> = {
     }
     return {
       items: items.filter(
-        ({ deadLetters, queue, vhost }) => deadLetters > 0 && adminRequest.maySee(vhost, queue),
+        ({ deadLetters, queue, vhost }) =>
+          deadLetters > 0 && adminRequest.sees({ kind: 'queue', vhost: vhost, name: queue }),
       ),
     }
   },

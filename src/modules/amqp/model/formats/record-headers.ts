@@ -28,6 +28,8 @@ export interface RecordHeaders {
   readonly mark?: string
   /** Extra system properties for the record, already encoded as in the log. */
   readonly systemProperties?: string
+  /** The producer's address, encoded as in the log. Default, and for a record that is held first: the broker's. */
+  readonly bornHost?: Buffer | undefined
 }
 
 /** Stores only the original message and no headers, for a topic that only the broker reads. */

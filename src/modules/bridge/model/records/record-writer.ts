@@ -92,10 +92,21 @@ export class RecordWriter {
   }
 
   /** Writes an MQTT message. Its MQTT topic name becomes the record key, and chooses the queue. */
-  writeByName(topic: Destination, message: QueueMessage, isAtomic: boolean, mark: string): number {
+  writeByName(
+    topic: Destination,
+    message: QueueMessage,
+    isAtomic: boolean,
+    mark: string,
+    bornHost?: Buffer,
+  ): number {
     const { key } = message
     const { headers } = this.headersOf(message, this.#tagOf(topic, routingKeyOfName(key)))
-    return this.#writeToDestination(topic, message, { key, headers, needsOrigin: false, mark }, isAtomic)
+    return this.#writeToDestination(
+      topic,
+      message,
+      { key, headers, needsOrigin: false, mark, bornHost },
+      isAtomic,
+    )
   }
 
   /** Writes a message to a local topic. @returns the bit for the topic's durability requirement, or 0 if none */
@@ -106,16 +117,16 @@ export class RecordWriter {
     const content = recordContentOf(message, shown)
     const position = this.#held.mustHold(queue, isAtomic)
       ? this.#held.hold(topic, queue, content, message)
-      : this.append(topic, queueId, content, clock.nowMs())
+      : this.append(topic, queueId, content, clock.nowMs(), shown.bornHost)
     engine.shareBody(message, position)
     if (!topic.isSystem) this.#chargeQuota(topic, message)
     return this.#demandDurability(topic, offset)
   }
 
   /** Appends a record at once. Call `QueueEngine.checkPublish` first. @returns the log position */
-  append(topic: Topic, queueId: number, content: MessageContent, bornMs: number): number {
+  append(topic: Topic, queueId: number, content: MessageContent, bornMs: number, bornHost?: Buffer): number {
     const { engine, sender } = this.#parts
-    this.#sender.begin(topic, queueId, sender.storeHost)
+    this.#sender.begin(topic, queueId, bornHost ?? sender.storeHost)
     return this.#sender.sendAccepted(content, bornMs, engine.track())
   }
 

@@ -58,7 +58,8 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     this.#exchange = exchange
   }
 
-  onPublish(message: QueueMessage, qos: Qos, { permit }: Sender): number {
+  onPublish(message: QueueMessage, qos: Qos, sender: Sender): number {
+    const { permit } = sender
     const named = this.topicFor(message.key, permit)
     const topic = named && !this.bypasses(permit, named.name, 'Pub') ? named : undefined
     if (topic) {
@@ -68,7 +69,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     } else if (named) this.#rights.missingGrants.count(permit, named.name, 'Pub')
     else this.#reportMissedTopic(message.key, permit)
     const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
-    const outcome = topic ? ROUTED | (this.#write(topic, message, qos) << DEMAND_SHIFT) : 0
+    const outcome = topic ? ROUTED | (this.#write(topic, message, qos, sender.bornHost) << DEMAND_SHIFT) : 0
     return route ? outcome | this.#store(route, message) : outcome
   }
 
@@ -183,7 +184,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
     return mapping && this.#access.destination(mapping.topic)
   }
 
-  #write(topic: Destination, message: QueueMessage, qos: Qos): number {
+  #write(topic: Destination, message: QueueMessage, qos: Qos, bornHost: Buffer | undefined): number {
     const { writer } = this.#access
     // Mark a record that reached its topic through a mapping so that no feed delivers it: mappings are one-way.
     return writer.writeByName(
@@ -193,6 +194,7 @@ export class SessionBridge implements ProtocolBridge, FeedConsumer {
       topicOfName(message.key) === topic.name
         ? this.#feeds.markFor(topic.name, message.key)
         : ROUTED_EVERYWHERE,
+      bornHost,
     )
   }
 

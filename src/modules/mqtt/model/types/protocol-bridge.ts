@@ -8,6 +8,8 @@ import type { TopicMapping } from './topic-mappings.ts'
 /** The publisher of an MQTT message: a client, or a will's owner. One object serves all messages of a connection. */
 export interface Sender extends ClientIdentity {
   readonly permit: SessionPermit
+  /** The address of a connected client, encoded as in a topic's record. */
+  readonly bornHost?: Buffer | undefined
 }
 
 /** Connects MQTT sessions with the other protocols. */
