@@ -72,7 +72,7 @@ describe('a verb that must be confirmed', () => {
   ]
   for (const [words, given, effect, name] of table) {
     it(`shows its effect: ${words} ${Object.values(given).join(' ')}`, async (t) => {
-      t.mock.method(ClusterPlan, 'of', async () => Object.create({ plans: [] }))
+      t.mock.method(ClusterPlan, 'of', async () => Object.create({ plans: [], moduleChanges: [] }))
       assert.deepEqual(await refusals(words, given), [
         `ternmq: ${effect} Add --yes to confirm.\n`,
         `${effect} Type ${name} to confirm: `,
@@ -85,7 +85,7 @@ describe('a verb that must be confirmed', () => {
     let count = 0
     t.mock.method(ClusterPlan, 'of', async ({ warn }: VerbContext) => {
       warn('old')
-      if (count++ === 0) return Object.create({ plans: [] })
+      if (count++ === 0) return Object.create({ plans: [], moduleChanges: [] })
       warn('new')
       throw new MqError('invalidParameter', 'end')
     })
