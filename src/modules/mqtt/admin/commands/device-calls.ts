@@ -36,13 +36,14 @@ export async function brokersToChange(context: VerbContext, choice: BrokerChoice
   return oncePerCatalogue(await deviceBrokers(context, choice), await JoinedServers.of(context, choice))
 }
 
-/** Sends a query to the first MQTT broker. The command's other options become the request's header fields. */
+/** Sends a query to the first MQTT broker, or else the first master. The command's other options become the request's header fields. */
 export async function queryDevices<Report>(
   context: VerbContext,
   code: RequestId,
   { broker, cluster, ...fields }: BrokerChoice & Fields,
 ): Promise<Report> {
-  const { address } = (await deviceBrokers(context, { broker, cluster }))[0] as BrokerAddress
+  const [serving] = await mqttMasters(context, { broker, cluster })
+  const { address } = serving ?? (await context.cluster.firstMaster({ broker, cluster }))
   return decodeJsonReport((await context.cluster.broker(address, code, fields)).body)
 }
 
