@@ -6,7 +6,6 @@ import type { FeatureLevel } from '../../store/feature-level.ts'
 import type { LocalRetentionLimit } from '../../store/retention/retention-rules.ts'
 import { KeyedTable } from '../tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../tables/metadata/table-codec.ts'
-import { isByRecordTime } from './record-time-setting.ts'
 import {
   ADOPTABLE,
   ADOPTION_LEVEL,
@@ -14,6 +13,7 @@ import {
   type RetentionRule,
   retentionRuleOf,
 } from './retention-rule.ts'
+import { isByRecordTime, topicRulesIn } from './topic-rules.ts'
 
 const DAY_MS = 86_400_000
 
@@ -232,7 +232,7 @@ export class TopicPolicies {
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
     if (next.isLocal) this.#useFeatureIfAllowed(LOCAL_TOPICS)
-    if (isByRecordTime(configs)) this.#useFeatureIfAllowed(TOPIC_RULES)
+    if (topicRulesIn(configs).length > 0) this.#useFeatureIfAllowed(TOPIC_RULES)
     if (next.hasAppendTime !== before.hasAppendTime)
       next = policyOf(configs, this.switchTimeType(topic), adopted)
     if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)

@@ -202,6 +202,24 @@ describe('the commands for MQTT', () => {
       assert.deepEqual(await cli.sees('retained list', 'body'), ['m'])
     })
 
+  it("show the names of a topic's retained records only to its readers", async (t) => {
+    const { cli, system } = await start(t, GUARDED)
+    const shop = new Operator(system)
+    cli.credentials = ROOT
+    shop.credentials = SHOP
+    await cli.does(
+      'acl create-user shop --password shop-secret',
+      'device add-rule read a/# --username shop --enforce',
+      'topic create a --queues 1 --config ternmq.mqtt.retain=all',
+      'mqtt send a/own m --retain',
+    )
+    await (await system.client(ROOT)).producer().send({ topic: 'a', tag: 'record', body: 'm' })
+    await until(async () => (await cli.sees('retained list', 'topicName')).length === 2)
+    assert.deepEqual(await shop.sees('retained tree a', 'branch'), ['a/own'])
+    await cli.does('acl grant User:shop Topic:a Sub')
+    assert.deepEqual(await shop.sees('retained tree a', 'branch'), ['a/own', 'a/record'])
+  })
+
   it('allow a user only what it may do over MQTT, and write the audit log', async (t) => {
     const { ask, cli, device, system } = await start(t, GUARDED)
     const shop = new Operator(system)

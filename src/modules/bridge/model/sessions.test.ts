@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { RELEASE } from '../../../base/release.ts'
+import { checkTopicRules } from '../../../broker/retention/topic-rules.ts'
 import { textOf } from '../../../broker/test-kit/test-queues.ts'
 import { sortEarly } from '../../../broker/test-kit/test-reclaim.ts'
-import { OPERATOR } from '../../amqp/model/types/clients.ts'
+import { type Actor, OPERATOR } from '../../amqp/model/types/clients.ts'
 import type { MessageFormat, MessageProperties } from '../../amqp/model/types/message-format.ts'
 import { ROUTED, syncNeedOf } from '../../amqp/model/types/outcome.ts'
 import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
@@ -14,6 +16,7 @@ import { type Qos, qosOf } from '../../mqtt/model/types/options.ts'
 import { PERMIT_ALL, type SessionPermit } from '../../mqtt/model/types/permit.ts'
 import { readMappings } from '../../mqtt/model/types/topic-mappings.ts'
 import { STRANGER, TestBridge } from '../test-kit/test-bridge.ts'
+import { isDoneFor } from './records/message-origin.ts'
 import { bridgeModel } from './topic-bridge.ts'
 
 const OPTIONS = { qos: 2, isNoLocal: false, keepsRetain: false, retainHandling: 0, identifier: 0 } as const
@@ -38,6 +41,12 @@ const FORMAT: MessageFormat = {
 const never = (): boolean => false
 
 const sessionsOf = (test: TestBridge) => test.broker.feature(mqttModel).sessions
+
+function atLevel11(t: TestContext): TestBridge {
+  const test = new TestBridge(t)
+  test.broker.store.features.admit({ ...RELEASE, version: '0.12.0', level: 11 })
+  return test
+}
 
 function withOrders(t: TestContext): TestBridge {
   const test = new TestBridge(t)
@@ -286,8 +295,69 @@ describe('a topic with dots in its Kafka name', () => {
     assert.deepEqual([await got(), await test.bodies('q')], [[], []])
   })
 
-  it('gives no old records to a subscription that an older release has stored', async (t) => {
+  it('feeds a binding of an older release only after a user with the permission has repeated it', async (t) => {
     const test = new TestBridge(t)
+    test.fixture.topic('shop%orders', 1)
+    test.subscribe('new', 'shop/orders.#')
+    // 0.12.0 has checked another name, and stored nothing about it
+    t.mock.method(test.broker.feature(bridgeModel), 'checkBinding', () => undefined)
+    test.subscribe('old', 'shop/orders.#')
+    await test.pass(100)
+    await test.crash()
+    Object.assign(test.broker.settings, { hasUsers: true })
+    for (const body of ['missing', 'denied', 'allowed']) {
+      const login = { topicPermission: () => body }
+      test.subscribe('old', 'shop/orders.#', Object.assign<object, Actor, object>({}, OPERATOR, { login }))
+      await test.fixture.send({ topic: 'shop%orders', body })
+      await test.pass(100)
+    }
+    assert.deepEqual(await test.bodies('old'), ['allowed'])
+    assert.deepEqual(await test.bodies('new'), ['missing', 'denied', 'allowed'])
+  })
+
+  it('gives no binding an MQTT name that is too long for a key', async (t) => {
+    const test = new TestBridge(t)
+    test.fixture.topic('shop%orders', 1)
+    test.broker.policies.set('shop%orders', new Map([['ternmq.mqtt.name', 'key']]))
+    test.subscribe('q', 'shop/orders.#')
+    const { got, publish } = device(test, 'shop.orders/#')
+    for (const body of ['short', 'x'.repeat(260)]) {
+      publish(`shop%orders/secret/${body}`, body)
+      test.fixture.put({ topic: 'shop%orders', body, properties: { KEYS: `shop.orders/secret/${body}` } })
+    }
+    assert.equal((await got()).length, 4)
+    assert.deepEqual(await test.bodies('q'), ['short', 'short'])
+  })
+
+  it('keeps a routed message from the feed of its group, unless the other spelling has subscribers', (t) => {
+    const isDone = (test: TestBridge, key: string, group = test.broker.settings.brokerName): boolean => {
+      const { access, topicFeeds } = test.broker.feature(bridgeModel)
+      t.mock.getter(access, 'mark', () => `@${test.broker.settings.brokerName}`)
+      return isDoneFor(topicFeeds.markFor('shop%orders', key), group, 'shop%orders')
+    }
+    const test = new TestBridge(t)
+    test.subscribe('q', 'shop/orders.#')
+    assert.equal(isDone(test, 'shop/orders.a'), true)
+    assert.equal(isDone(test, 'shop/orders.a', 'other'), false)
+    assert.equal(isDone(test, 'shop%orders.a'), false)
+    assert.equal(isDone(atLevel11(t), 'shop/orders.a'), false)
+  })
+
+  it('gives either spelling the records of a topic that was created during a takeover', async (t) => {
+    const test = new TestBridge(t)
+    test.subscribe('q', 'shop/orders.#')
+    t.mock.method(test.broker.feature(bridgeModel).topicFeeds, 'update', () => undefined)
+    test.fixture.topic('shop%orders', 1)
+    await test.fixture.send({ topic: 'shop%orders', body: 'first' })
+    await test.pass(100)
+    assert.deepEqual(await test.bodies('q'), [])
+    await test.crash()
+    await test.pass(100)
+    assert.deepEqual(await test.bodies('q'), ['first'])
+  })
+
+  it('gives no old records to a subscription that an older release has stored', async (t) => {
+    const test = atLevel11(t)
     test.fixture.topic('shop%orders', 1)
     const sessions = sessionsOf(test)
     // without the bridge, the filter starts no feed, as in 0.12.0
@@ -307,6 +377,18 @@ describe('the MQTT settings of a topic', () => {
     test.fixture.put({ topic: 'orders', body, properties })
   const set = (test: TestBridge, name: string, value: string) =>
     test.broker.policies.set('orders', new Map([[`ternmq.mqtt.${name}`, value]]))
+
+  it('need feature level 12, unless they have their defaults', (t) => {
+    const [old, test] = [atLevel11(t), withOrders(t)]
+    const check = ({ broker }: TestBridge, name: string, value: string) =>
+      checkTopicRules(broker.store.features, undefined, new Map([[`ternmq.mqtt.${name}`, value]]))
+    assert.throws(() => check(old, 'name', 'key'), /ternmq.mqtt.name=key needs feature level 12/)
+    assert.throws(() => check(old, 'retain', 'all'), /ternmq.mqtt.retain=all needs feature level 12/)
+    check(old, 'retain', 'none')
+    check(test, 'retain', 'all')
+    set(test, 'retain', 'all')
+    assert.ok(test.broker.store.features.state.used.includes('topic-rules'))
+  })
 
   it('let a key name a device, but nothing outside the topic', async (t) => {
     const test = withOrders(t)
@@ -343,6 +425,7 @@ describe('the MQTT settings of a topic', () => {
     await test.crash()
     assert.deepEqual(await device(test, 'orders/#').got(), ['orders/a 1 2'])
     assert.deepEqual(await device(test, '#', { mayUseTopic: never }).got(), [])
+    assert.ok(sessionsOf(test).reports.isRetainedRecord('orders/a'))
   })
 
   it('retain nothing beyond the limit, or while only MQTT is protected', async (t) => {

@@ -76,7 +76,7 @@ export class SessionLifecycle {
     })
   }
 
-  /** Disconnects, in steps, the clients that subscribe to a filter whose first topic level is in `firstLevels`. */
+  /** Disconnects, in steps, the clients that subscribe to a filter whose first level names one of these log topics. */
   *disconnecting(topics: ReadonlySet<string>): Steps {
     for (const client of [...this.clients.values()]) {
       yield* forEachInSteps(client.session.subscriptions(), ({ name }) => {

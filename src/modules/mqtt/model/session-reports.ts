@@ -72,6 +72,11 @@ export class SessionReports {
     for (const entry of this.#parts.retained.tree.matching(filter)) yield entry?.name
   }
 
+  /** Whether a retained message is the record of a log topic. */
+  isRetainedRecord(name: string): boolean {
+    return this.#parts.retained.tree.get(name)?.isRecord === true
+  }
+
   /**
    * Reads a retained message, with its QoS in `queueData`.
    * @throws AwaitsRepair; the disk's error

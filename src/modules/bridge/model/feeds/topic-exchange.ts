@@ -37,8 +37,12 @@ export class TopicExchange implements FeedConsumer {
   readonly #rights: BridgeRights
   /** The number of bindings, by the first word of their binding key. */
   readonly #bindingCounts = new Map<string, number>()
-  /** Bindings that get no topic messages: their user may not read the topic, or might not when it was made. */
-  readonly #barredBindings: JournaledMap<true>
+  /**
+   * True for bindings that get no topic messages: their user may not read the topic, or might not when it was made.
+   * False for checked bindings with slashes in their first word, which 0.12.0 has checked under another name. That
+   * release takes any entry as a bar, and feeds no such binding anyway.
+   */
+  readonly #barredBindings: JournaledMap<boolean>
   /** Who has made each barred binding since the start, for the report of missing grants. */
   readonly #barredLogins = new Map<string, TopicRight>()
 
@@ -105,11 +109,17 @@ export class TopicExchange implements FeedConsumer {
     return this.#bindingCounts.has(wordOfLevel(level))
   }
 
-  onTopicMessage({ key, level, message: given }: FedMessage): void {
+  onTopicMessage({ hasMqttName, key, level, message: given }: FedMessage): void {
     const { vhosts, log } = this.#access.parts
     if (!this.subscribesTo(level)) return
     const word = wordOfLevel(level)
     const isExact = isRoutingKey(key)
+    // Under a shorter key, the message would escape a Deny for its MQTT name.
+    if (!isExact && hasMqttName) {
+      this.#access.parts.engine.totals.unroutable++
+      this.#access.reportUnmapped(key ?? word, 'the message does not reach amq.topic')
+      return
+    }
     if (!isExact)
       this.#access.reportUnmapped(key ?? word, 'only bindings for its whole topic get the message')
     const message = given.format === SESSION_FORMAT ? toExchangeMessage(this.#access, given, word, 1) : given
@@ -168,12 +178,14 @@ export class TopicExchange implements FeedConsumer {
       throw invalidRequest(
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )
-    this.#unbar(bindingIdOf(binding))
+    this.#permit(binding)
     if (topic) this.#feeds.prepare(name)
   }
 
   isBarred(binding: Binding): boolean {
-    return this.#barredBindings.all.size > 0 && this.#barredBindings.all.has(bindingIdOf(binding))
+    const { all } = this.#barredBindings
+    const stored = all.size > 0 ? all.get(bindingIdOf(binding)) : undefined
+    return stored ?? (this.#access.parts.settings.hasUsers === true && isRespelled(binding))
   }
 
   /** Lets a barred binding get its topic's records from now on, if a client with the permission repeats it. */
@@ -221,6 +233,11 @@ export class TopicExchange implements FeedConsumer {
       this.#barredLogins.set(bindingIdOf(binding), login)
   }
 
+  #permit(binding: Binding): void {
+    this.#unbar(bindingIdOf(binding))
+    if (isRespelled(binding)) this.#barredBindings.set(bindingIdOf(binding), false)
+  }
+
   #unbar(id: string): void {
     this.#barredBindings.delete(id)
     this.#barredLogins.delete(id)
@@ -229,6 +246,11 @@ export class TopicExchange implements FeedConsumer {
   #topicOf(key: string): Destination | undefined {
     return this.#access.destination(topicOfKey(key))
   }
+}
+
+/** Whether a binding names a topic by its Kafka name, with slashes for the dots. */
+function isRespelled({ key }: Binding): boolean {
+  return key.includes('/') && topicOfKey(key) !== firstWordOf(key)
 }
 
 function bindingIdOf({ arguments: table, destination, key, kind }: Binding): string {

@@ -1,3 +1,4 @@
+import { TOPIC_RULES } from '../../../../base/release.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { MQTT_NAME, MQTT_RETAIN } from '../../../../protocol/model/kafka-settings.ts'
@@ -5,7 +6,7 @@ import { ownLevelOf, wordOfLevel } from '../../../../protocol/model/topic-spelli
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
-import { isDoneFor, isRoutedFor, routedAt } from '../records/message-origin.ts'
+import { doneAt, isDoneFor, ROUTED_EVERYWHERE, routedAt } from '../records/message-origin.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Feeds } from './feeds.ts'
 
@@ -16,6 +17,8 @@ export interface FedMessage {
   level: string
   /** The whole routing key, which can be too long for `message.key`. Undefined if the record has no valid name. */
   key: string | undefined
+  /** Whether an MQTT client or a record's key has named the message. */
+  hasMqttName: boolean
   /** Whether a producer has written the record. If not, the message is restored to its published form. */
   isRecord: boolean
   /** Whether the message was published under this spelling, at another broker group. */
@@ -40,6 +43,7 @@ export class TopicFeeds {
     message: new QueueMessage(),
     level: '',
     key: undefined,
+    hasMqttName: false,
     isRecord: true,
     isAsPublished: false,
     isRetained: false,
@@ -74,10 +78,22 @@ export class TopicFeeds {
     this.#access.others?.update(name)
     if (!topic) return
     if (!this.isWanted(name)) this.#feeds.close(name)
-    // A feed can also begin without `prepare`: by a topic setting, or for a subscription to the topic's Kafka name that
-    // a release before 0.13.0 has stored.
-    else
-      this.#feeds.open(topic, (record) => this.dispatchRecord(record, name, true), !this.isSubscribed(name))
+    else this.#feeds.open(topic, (record) => this.dispatchRecord(record, name, true), this.startsAtEnd(name))
+  }
+
+  /**
+   * Whether a feed that has never run skips the existing records. It does if it may begin without `prepare`: by a topic
+   * setting, or for a subscription to the topic's Kafka name that a release before 0.13.0 has stored.
+   * @param mayBeInherited false if such subscriptions have got their feeds already
+   */
+  startsAtEnd(name: string, mayBeInherited = true): boolean {
+    if (this.isSubscribed(name)) return false
+    return (mayBeInherited && !this.#isUpgraded) || !this.isSubscribed(ownLevelOf(name))
+  }
+
+  /** Whether no release before 0.13.0 can lead this group any more. */
+  get #isUpgraded(): boolean {
+    return this.#access.parts.store.features.allows(TOPIC_RULES)
   }
 
   serving(): void {
@@ -101,8 +117,12 @@ export class TopicFeeds {
    */
   markFor(topic: string, nameOrKey: string): string {
     const own = ownLevelOf(topic)
-    const hasOthers = own !== topic && this.isSubscribed(nameOrKey.startsWith(topic) ? own : topic)
-    return hasOthers ? routedAt(this.#access.parts.settings.brokerName) : this.#access.mark
+    const { mark, parts } = this.#access
+    if (own === topic) return mark
+    const group = parts.settings.brokerName
+    if (this.isSubscribed(spellingIn(nameOrKey, topic) === topic ? own : topic)) return routedAt(group)
+    // After a failover, an older release would not know `doneAt`, and deliver the message again.
+    return mark !== ROUTED_EVERYWHERE && this.#isUpgraded ? doneAt(group) : mark
   }
 
   /** Passes a record to the subscribed consumers. @param isLocal whether the record is in this broker's log */
@@ -112,14 +132,13 @@ export class TopicFeeds {
     if (isDoneFor(mark, parts.settings.brokerName, name)) return
     const [own, isRetained] = [ownLevelOf(name), this.#read(record, name, mark === undefined)]
     const { isRecord, message } = this.#fed
-    const usedLevel = message.key.startsWith(name) ? name : own
-    const published = isRecord ? undefined : usedLevel
-    const routed = isRoutedFor(mark, parts.settings.brokerName) ? published : undefined
+    const published = isRecord ? undefined : spellingIn(message.key, name)
+    const routed = published && mark === routedAt(parts.settings.brokerName) ? published : undefined
     this.#feeds.admit(message, isLocal ? record : undefined)
     // Check for room once for all consumers, or a retry after a refusal would give earlier ones a duplicate.
     parts.engine.withSingleCheck(0, () => {
-      if (own !== routed) this.#passOn(own, own === published, isRetained)
-      if (name !== routed && name !== own) this.#passOn(name, name === published, false)
+      for (const level of own === name ? [name] : [own, name])
+        if (level !== routed) this.#passOn(level, level === published, isRetained && level === own)
     })
   }
 
@@ -129,12 +148,14 @@ export class TopicFeeds {
     fed.isRecord = isRecord
     if (!isRecord) {
       fed.message = reader.originalOf(record)
-      fed.key = fed.message.format === SESSION_FORMAT ? routingKeyOfName(fed.message.key) : fed.message.key
+      fed.hasMqttName = fed.message.format === SESSION_FORMAT
+      fed.key = fed.hasMqttName ? routingKeyOfName(fed.message.key) : fed.message.key
       return false
     }
     const settings = this.#access.settingsOf(topic)
     fed.message = reader.convert(record, TOPIC_EXCHANGE, topic, settings.get(MQTT_NAME) === 'key')
     fed.key = reader.wholeKey
+    fed.hasMqttName = reader.hasNameFromKey
     const retention = settings.get(MQTT_RETAIN)
     return retention === 'all' || (retention === 'header' && reader.asksToBeRetained)
   }
@@ -151,4 +172,9 @@ export class TopicFeeds {
     fed.isRetained = isRetained
     for (const consumer of this.consumers) consumer.onTopicMessage(fed)
   }
+}
+
+/** Returns the spelling of its topic with which an MQTT name or a routing key begins, as an MQTT level. */
+function spellingIn(nameOrKey: string, topic: string): string {
+  return nameOrKey.startsWith(topic) ? topic : ownLevelOf(topic)
 }

@@ -1,4 +1,3 @@
-import { ownLevelOf } from '../../../../protocol/model/topic-spellings.ts'
 import type { WantedTopic } from '../../../../protocol/peer/copy-calls.ts'
 import { FeedLink } from './feed-link.ts'
 import type { CatalogueTopic, GroupParts } from './group-parts.ts'
@@ -39,9 +38,7 @@ export class RemoteFeeds {
     const hasJournal = isWanted || engine.entryNumber >= 0
     if (hasJournal && directory.isJoined && !remotePositions.all.has(ANY_TOPIC)) this.#startFromNow(ANY_TOPIC)
     const topic = isWanted ? directory.find(name) : undefined
-    // As for a local feed, do not copy old records for a topic setting, or for a subscription of an older release.
-    const isInherited = this.isTakingOver || !topicFeeds.isSubscribed(ownLevelOf(name))
-    if (topic && isInherited && !topicFeeds.isSubscribed(name) && !remotePositions.all.has(name))
+    if (topic && topicFeeds.startsAtEnd(name, this.isTakingOver) && !remotePositions.all.has(name))
       this.#startFromNow(name)
     if (topic) this.#linkToSources(topic)
     else if (remotePositions.all.has(name)) this.#keepLinks(name, [])

@@ -14,14 +14,15 @@ export function routedAt(group: string): string {
   return `@${group}`
 }
 
-/** Whether a group's feed skips the record. It does not if it may owe the record to the topic's other spelling. */
-export function isDoneFor(mark: string | undefined, group: string, topic: string): boolean {
-  return mark === ROUTED_EVERYWHERE || (isRoutedFor(mark, group) && ownLevelOf(topic) === topic)
+/** Like `routedAt`, if the group also owes the record to no subscriber of the topic's other spelling. */
+export function doneAt(group: string): string {
+  return `=${group}`
 }
 
-/** Whether a group has routed the record already, under the name with which it was published. */
-export function isRoutedFor(mark: string | undefined, group: string): boolean {
-  return mark !== undefined && (mark === ROUTED_EVERYWHERE || mark === routedAt(group))
+/** Whether a group's feed skips the record. It does not if it may owe the record to the topic's other spelling. */
+export function isDoneFor(mark: string | undefined, group: string, topic: string): boolean {
+  if (mark === undefined || mark === ROUTED_EVERYWHERE) return mark !== undefined
+  return mark === (ownLevelOf(topic) === topic ? routedAt(group) : doneAt(group))
 }
 
 /** The record header that stores the original queue message without its body. It is the record's first header. */

@@ -25,6 +25,8 @@ const NO_BYTES: Buffer = Buffer.alloc(0)
 export class RecordReader {
   /** The whole routing key of the last converted record, however long. Undefined if its tag or key is no name. */
   wholeKey: string | undefined
+  /** Whether the key of the last converted record has given it its name. */
+  hasNameFromKey = false
   /** Whether the last converted record has the header `x-retain: true`. */
   asksToBeRetained = false
   readonly #content = new RecordContent()
@@ -81,7 +83,9 @@ export class RecordReader {
     // A tag that does not fit into the properties is among the other headers.
     const tag = content.properties.optionalText(PropertyName.TAGS) ?? headers.get(PropertyName.TAGS) ?? ''
     const ofTag = typeof tag === 'string' ? topic + (tag && `.${tag}`) : undefined
-    this.wholeKey = isNamedByKey && key ? (routingKeyOf(key, topic) ?? (tag ? ofTag : undefined)) : ofTag
+    const ofKey = isNamedByKey && key ? routingKeyOf(key, topic) : undefined
+    this.wholeKey = ofKey ?? (isNamedByKey && key && !tag ? undefined : ofTag)
+    this.hasNameFromKey = ofKey !== undefined
     this.asksToBeRetained = headers.get(RETAIN_HEADER) === 'true'
     message.exchange = exchange
     message.key = isShort(this.wholeKey) ? this.wholeKey : topic

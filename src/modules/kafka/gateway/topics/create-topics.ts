@@ -1,6 +1,6 @@
 import { highestOf } from '../../../../base/lists.ts'
 import { topicChange } from '../../../../broker/admin/definitions.ts'
-import { newKafkaTopicSettings } from '../../../../broker/retention/record-time-setting.ts'
+import { newKafkaTopicSettings } from '../../../../broker/retention/topic-rules.ts'
 import { withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../../protocol/model/topic-config.ts'
 import { storedTopicOf, storedTopicsOf } from '../../model/names.ts'

@@ -1,7 +1,7 @@
 import type { Action } from '../../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { newKafkaTopicSettings } from '../../../../broker/retention/record-time-setting.ts'
+import { newKafkaTopicSettings } from '../../../../broker/retention/topic-rules.ts'
 import { TopicPending } from '../../../../broker/tables/metadata/topic-pending.ts'
 import { pinOf } from '../../../../protocol/catalogue/pins.ts'
 import type { KafkaNode } from '../../../../protocol/model/kafka-nodes.ts'

@@ -1,5 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
-import { checkRecordTime, isByRecordTime } from '../../../../broker/retention/record-time-setting.ts'
+import { checkTopicRules, isByRecordTime } from '../../../../broker/retention/topic-rules.ts'
 import {
   checkedKafkaSetting,
   checkWithoutBucket,
@@ -98,7 +98,7 @@ export function checkConfigsSupported(
   next: ReadonlyMap<string, string>,
   before?: ReadonlyMap<string, string>,
 ): void {
-  asInvalidConfig(() => checkRecordTime(broker.store.features, before, next))
+  asInvalidConfig(() => checkTopicRules(broker.store.features, before, next))
   if (!broker.store.isTiered) asInvalidConfig(() => checkWithoutBucket(next))
   const bytesMax = sizeCeilingOf(broker)
   const value = next.get('max.message.bytes')

@@ -7,6 +7,7 @@ import type { AdminParts, Visibility } from '../../../contract/management.ts'
 import { DeviceGate } from '../../model/devices/device-gate.ts'
 import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
 import { mqttModel } from '../../model/mqtt-model.ts'
+import { topicOfName } from '../../model/types/names.ts'
 import { PERMIT_ALL } from '../../model/types/permit.ts'
 import type { Sender } from '../../model/types/protocol-bridge.ts'
 
@@ -15,7 +16,7 @@ export type SessionOperations<Name extends string> = Readonly<
   Record<Name, (request: Request, adminRequest: SessionAdminRequest) => object | Promise<object>>
 >
 
-/** A dummy message for permission checks on retained messages, which depend only on the topic name. */
+/** A dummy message for permission checks on the names of retained messages. */
 const ANY_RETAINED = new QueueMessage()
 
 /** The context of one admin request. Its sender has the rights of an MQTT client without a client id. */
@@ -50,7 +51,10 @@ export class SessionAdminRequest {
   }
 
   mayRead(retainedName: string): boolean {
-    return this.sender.permit.mayReceive(retainedName, ANY_RETAINED)
+    const { permit } = this.sender
+    const isRecord = this.broker.feature(mqttModel).sessions.reports.isRetainedRecord(retainedName)
+    if (isRecord && permit.topicPermission(topicOfName(retainedName), 'Sub') !== 'allowed') return false
+    return permit.mayReceive(retainedName, ANY_RETAINED)
   }
 
   deny(action: string): AccessDenied {

@@ -9,7 +9,9 @@ export const ENTRY_BYTES = 160
 const RETAINED_QUEUE = shapeOf(QUEUE_NAMESPACES.retained, true)
 
 /** A retained message's journal row. `expiresMs` is on the clock of `QueueEngine.nowMs`, or 0 for no expiry. */
-type RetainedRow = [name: string] | [name: string, id: number, bytes: number, qos: number, expiresMs: number]
+type RetainedRow =
+  | [name: string]
+  | [name: string, id: number, bytes: number, qos: number, expiresMs: number, isRecord?: true]
 
 export interface Retained {
   readonly name: string
@@ -18,6 +20,8 @@ export interface Retained {
   /** The body size. It becomes 0 when the message is deleted or replaced. */
   bytes: number
   readonly qos: number
+  /** Whether the message is the record of a log topic, so that a reader needs the topic's permission. */
+  readonly isRecord: boolean
   expiry: Expiry | undefined
 }
 
@@ -69,8 +73,9 @@ export class RetainedTable implements JournaledState {
   }
 
   /** Indexes a message that was just added to the retained queue. */
-  put({ bodyBytes, id, key, storedMs, ttlMs }: QueueMessage, qos: number): void {
-    this.#journalAndSet([key, id, bodyBytes, qos, ttlMs < 0 ? 0 : storedMs + ttlMs])
+  put({ bodyBytes, exchange, id, key, storedMs, ttlMs }: QueueMessage, qos: number): void {
+    const row = [key, id, bodyBytes, qos, ttlMs < 0 ? 0 : storedMs + ttlMs] as const
+    this.#journalAndSet(exchange === 'topic' ? [...row, true] : [...row])
     if (ttlMs >= 0) this.scheduleExpiry(this.tree.get(key))
   }
 
@@ -134,15 +139,23 @@ export class RetainedTable implements JournaledState {
     before.bytes = 0
   }
 
-  #add(name: string, id: number, bytes: number, qos: number, expiresMs: number): Retained | undefined {
+  #add(
+    name: string,
+    id: number,
+    bytes: number,
+    qos: number,
+    expiresMs: number,
+    isRecord = false,
+  ): Retained | undefined {
     const expiry = expiresMs === 0 ? undefined : new Expiry(this, name, expiresMs)
     if (id >= 0) this.bytes += bytes
     this.#nameBytes += name.length
     this.idEnd = Math.max(this.idEnd, id + 1)
-    return this.tree.put({ name, id, bytes, qos, expiry })
+    return this.tree.put({ name, id, bytes, qos, isRecord, expiry })
   }
 }
 
-function rowOf({ bytes, expiry, id, name, qos }: Retained): RetainedRow {
-  return [name, id, bytes, qos, expiry?.atMs ?? 0]
+function rowOf({ bytes, expiry, id, isRecord, name, qos }: Retained): RetainedRow {
+  const row = [name, id, bytes, qos, expiry?.atMs ?? 0] as const
+  return isRecord ? [...row, true] : [...row]
 }

@@ -5,9 +5,9 @@ import { checkCompactable } from '../../../../broker/admin/compactable.ts'
 import { areMapsEqual, type PendingChange } from '../../../../broker/admin/definitions.ts'
 import type { NextTopic } from '../../../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { checkRecordTime } from '../../../../broker/retention/record-time-setting.ts'
 import { DELETED_RECORDS } from '../../../../broker/retention/retention-rule.ts'
 import type { SettingsChange, TopicState } from '../../../../broker/retention/topic-retention.ts'
+import { checkTopicRules } from '../../../../broker/retention/topic-rules.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
 import { shownSettings, withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
 import { storedMsAt } from '../../../../broker/topics/offsets/stored-time.ts'
@@ -259,7 +259,7 @@ export class TopicAdmin {
     const { configs, named } = topicRetention.settingsAfter(wanted, present)
     const before = present.configs
     checkCompactable(this.#broker, wanted.topicName, before, configs)
-    checkRecordTime(store.features, before, configs)
+    checkTopicRules(store.features, before, configs)
     const seen = wanted.policy ? shownSettings(store, before) : before
     return { config, named, configs: withLocalMark(store, configs, { before, seen, named }) }
   }
