@@ -86,6 +86,7 @@ async function fillSessions({ mqttAddresses }: Addresses, endings: Ending[]): Pr
     const device = await connectAsync(`mqtt://${mqttAddresses}`, {
       clientId,
       clean: false,
+      keepalive: 0,
       reconnectPeriod: 0,
     })
     endings.push(() => device.end(true))
