@@ -56,8 +56,7 @@ async function walk({ another, scene }: CheckParts, prefix: string, options: typ
     const alerts = await visitor.page.getByRole('alert').allInnerTexts()
     // that one is about the group, not about the page
     if (name !== 'members') problems.push(...alerts.map((text) => `${name} shows: ${text}`))
-    // the list of clients has their languages as they state them
-    const constants = name === 'clients' ? [] : await visitor.page.evaluate<string[]>(RAW_CONSTANTS)
+    const constants = await visitor.page.evaluate<string[]>(RAW_CONSTANTS)
     problems.push(...[...new Set(constants)].map((text) => `${name} shows the constant ${text}`))
     problems.push(...(await visitor.accessibilityProblems()).map((text) => `${name}: ${text}`))
   }

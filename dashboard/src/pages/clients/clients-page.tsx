@@ -7,6 +7,7 @@ import { DestinationLink, type DestinationName, kindText } from '../../parts/des
 import { NameLink } from '../../parts/links.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
+import { constantText } from '../../text/constants.ts'
 import { t } from '../../text/language.ts'
 import { CloseButton } from './close-button.tsx'
 
@@ -101,5 +102,7 @@ function usesOf({ brokers, group, kind, useList }: Client): ReactNode {
 }
 
 function libraryOf({ language, library, version }: Client): string {
-  return [library ?? (language === 'OTHER' ? undefined : language), version].filter(Boolean).join(' ')
+  return [library ?? (language && language !== 'OTHER' && constantText(language)), version]
+    .filter(Boolean)
+    .join(' ')
 }
