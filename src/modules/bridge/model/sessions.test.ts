@@ -315,6 +315,20 @@ describe('a topic with dots in its Kafka name', () => {
     assert.deepEqual(await test.bodies('new'), ['missing', 'denied', 'allowed'])
   })
 
+  it('builds no id for a binding while none is barred', (t) => {
+    const test = new TestBridge(t)
+    test.subscribe('q', 'shop/orders.#')
+    for (const key of ['orders.#', 'shop/orders.#']) {
+      const binding = {
+        ...({ source: 'amq.topic', kind: 'queue', destination: 'q', key } as const),
+        get arguments(): never {
+          return assert.fail('the id was built')
+        },
+      }
+      assert.equal(test.broker.feature(bridgeModel).isBarred(binding), false)
+    }
+  })
+
   it('gives no binding an MQTT name that is too long for a key', async (t) => {
     const test = new TestBridge(t)
     test.fixture.topic('shop%orders', 1)
@@ -337,6 +351,8 @@ describe('a topic with dots in its Kafka name', () => {
     }
     const test = new TestBridge(t)
     test.subscribe('q', 'shop/orders.#')
+    assert.equal(isDone(test, 'shop/orders.a'), false, 'an older release can still open the store')
+    test.broker.store.features.upgrade(12)
     assert.equal(isDone(test, 'shop/orders.a'), true)
     assert.equal(isDone(test, 'shop/orders.a', 'other'), false)
     assert.equal(isDone(test, 'shop%orders.a'), false)
@@ -345,6 +361,7 @@ describe('a topic with dots in its Kafka name', () => {
 
   it('gives either spelling the records of a topic that was created during a takeover', async (t) => {
     const test = new TestBridge(t)
+    test.broker.store.features.upgrade(12)
     test.subscribe('q', 'shop/orders.#')
     t.mock.method(test.broker.feature(bridgeModel).topicFeeds, 'update', () => undefined)
     test.fixture.topic('shop%orders', 1)

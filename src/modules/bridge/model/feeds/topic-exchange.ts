@@ -43,6 +43,8 @@ export class TopicExchange implements FeedConsumer {
    * release takes any entry as a bar, and feeds no such binding anyway.
    */
   readonly #barredBindings: JournaledMap<boolean>
+  /** False if no entry of `#barredBindings` is true. It saves building a binding's id for each message. */
+  #mayHaveBars = true
   /** Who has made each barred binding since the start, for the report of missing grants. */
   readonly #barredLogins = new Map<string, TopicRight>()
 
@@ -184,8 +186,9 @@ export class TopicExchange implements FeedConsumer {
 
   isBarred(binding: Binding): boolean {
     const { all } = this.#barredBindings
-    const stored = all.size > 0 ? all.get(bindingIdOf(binding)) : undefined
-    return stored ?? (this.#access.parts.settings.hasUsers === true && isRespelled(binding))
+    const needsEntry = this.#access.parts.settings.hasUsers === true && isRespelled(binding)
+    if (all.size === 0 || !(needsEntry || this.#mayHaveBars)) return needsEntry
+    return all.get(bindingIdOf(binding)) ?? needsEntry
   }
 
   /** Lets a barred binding get its topic's records from now on, if a client with the permission repeats it. */
@@ -211,6 +214,7 @@ export class TopicExchange implements FeedConsumer {
   }
 
   serving(): void {
+    this.#mayHaveBars = [...this.#barredBindings.all.values()].includes(true)
     if (this.#barredBindings.all.size === 0) return
     // The takeover has deleted the bindings of temporary queues, so drop their entries.
     const kept = new Set(
@@ -223,11 +227,13 @@ export class TopicExchange implements FeedConsumer {
   }
 
   reset(): void {
+    this.#mayHaveBars = true
     this.#bindingCounts.clear()
     this.#barredLogins.clear()
   }
 
   #bar(binding: Binding, { login }: Actor): void {
+    this.#mayHaveBars = true
     this.#barredBindings.set(bindingIdOf(binding), true)
     if (login && this.#barredLogins.size < BARRED_LOGINS_MAX)
       this.#barredLogins.set(bindingIdOf(binding), login)

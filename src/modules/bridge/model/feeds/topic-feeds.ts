@@ -93,7 +93,7 @@ export class TopicFeeds {
 
   /** Whether no release before 0.13.0 can lead this group any more. */
   get #isUpgraded(): boolean {
-    return this.#access.parts.store.features.allows(TOPIC_RULES)
+    return this.#access.parts.store.features.state.levelMin >= TOPIC_RULES.level
   }
 
   serving(): void {
