@@ -52,7 +52,8 @@ export class NameTranslator {
   ): Promise<Record<string, unknown>> {
     const input = { ...typed }
     for (const kind of Object.values(KINDS_BY_FORM))
-      if (typeof typed[kind] === 'string') this.#dialects.subject[kind] = this.#aliasOf(kind, typed[kind])
+      if (typeof typed[kind] === 'string' && !(options[kind]?.takesResources && resourceOf(typed[kind])))
+        this.#dialects.subject[kind] = this.#aliasOf(kind, typed[kind])
     for (const [option, name] of Object.entries(typed)) {
       const kind = KINDS_BY_FORM[options[option]?.form ?? '']
       if (!kind || typeof name !== 'string' || (options[option]?.takesResources && resourceOf(name))) continue

@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { reasonOf } from '../../protocol/message/dead-letter-reason.ts'
@@ -52,7 +53,13 @@ const deadLetterOptions = {
   from: timeOption('only messages that became dead letters at or after this time'),
   to: timeOption('only messages that became dead letters before this time'),
   key: text('key', 'only messages with this key, or routing key'),
-  grep: text('text', 'only messages whose body, keys or reason contain this'),
+  grep: {
+    ...text('text', 'only messages whose body, keys or reason contain this'),
+    parse(name: string, value: string): string | undefined {
+      if (value !== '') return value
+      throw new MqError('invalidParameter', `${name} must not be empty, because that selects every message`)
+    },
+  },
   cause: text('cause', 'only messages with this cause, such as rejected'),
   origin: text('name', 'only messages from this topic, or that died in this queue'),
   id: text('id', 'only this message, by its unique id or by its offset id here or in its first topic'),

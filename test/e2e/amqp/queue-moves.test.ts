@@ -3,6 +3,10 @@ import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { type ConfirmChannel, connect, type GetMessage } from 'amqplib'
+import { Caller } from '#ternmq/access/caller.ts'
+import { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
+import { amqpCalls } from '#ternmq/modules/amqp/admin/calls.ts'
+import { VhostPermit } from '#ternmq/modules/amqp/model/access/vhost-permit.ts'
 import { BrokerProcess } from '../../harness/broker-process.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { TestSystem } from '../../harness/test-system.ts'
@@ -91,9 +95,77 @@ describe('queue move', () => {
     for (const body of 'xyz') await cli.does(`exchange send amq.fanout ${body} --routing-key ${body}`)
     await cli.fails('queue move a --to-exchange amq.direct --yes', /2 messages cannot be sent.*no binding/)
     assert.equal(await bodiesOf(channel, 'b'), 'y')
-    assert.deepEqual(await cli.sees('queue move a --to-exchange amq.fanout --yes', 'moved', 'left'), ['2 2'])
+    await cli.does('binding create amq.fanout b')
+    await cli.fails('queue move a --to-exchange amq.fanout --yes', /back to queue 'a'/)
+    await channel.assertQueue('brief', { durable: false })
+    await cli.fails('queue move a --to-queue brief --yes', /is durable, but the target is not/)
     await cli.does('queue move a --to-exchange amq.direct --routing-key y --yes')
     assert.deepEqual([await bodiesOf(channel, 'a'), await bodiesOf(channel, 'b')], ['', 'xz'])
+  })
+
+  it('shows no BCC key, and keeps those that a Deny can depend on', async (t) => {
+    const { channel, cli } = await start(t)
+    await cli.does('queue create a', 'queue create b', 'binding create amq.fanout b')
+    for (const exchange of ['amq.direct', 'amq.topic']) {
+      await channel.bindQueue('a', exchange, 'k')
+      channel.publish(exchange, 'k', Buffer.from(exchange), { CC: 'open', BCC: 'blind' })
+    }
+    await channel.waitForConfirms()
+    await cli.fails('queue move a --to-exchange amq.fanout --yes', /1 message cannot be sent.*BCC/)
+    await cli.does('queue move a --to-queue b --yes')
+    assert.deepEqual(
+      (await drain(channel, 'b')).map(({ properties }) => properties.headers?.['x-moved-from']),
+      ['amq.direct k\namq.direct open', undefined],
+    )
+  })
+
+  it('reports a defect after the first message, and keeps the rest if the target is deleted', async (t) => {
+    const { channel, cli, system } = await start(t)
+    await fill(channel, 'a', 'wxyz')
+    await channel.assertQueue('b')
+    const { mock } = t.mock.method(VhostPermit.prototype, 'checkSend')
+    mock.mockImplementationOnce(() => assert.fail('defect'), 2)
+    assert.notEqual((await cli.run(...'queue move a --to-queue b --yes'.split(' '))).exitCode, 0)
+    assert.match(system.log.faults.splice(0).join(), /defect/)
+    assert.equal(await bodiesOf(channel, 'b'), 'w')
+    mock.mockImplementationOnce(function (this: VhostPermit) {
+      t.mock.method(this.host.queues, 'find', () => undefined, { times: 1 })
+    }, mock.callCount() + 1)
+    await cli.fails('queue move a --to-queue b --yes', /no queue 'b'/)
+    assert.equal(await bodiesOf(channel, 'a'), 'x')
+  })
+
+  it('checks user_id and the route in x-death, and keeps the replaced route [sweep]', async (t) => {
+    const { channel, cli } = await start(t, GUARDED, 'root:root-secret')
+    cli.credentials = ROOT
+    await cli.does(
+      ...['own', 'work', 'signed'].map((name) => `queue create ${name}`),
+      'binding create amq.fanout own',
+      'acl create-user bob --password bob-secret',
+      'acl grant User:bob Queue:own,Queue:work,Queue:signed Pub,Sub',
+      'acl grant User:bob Cluster:* Get',
+    )
+    const death = { queue: 'work', reason: 'rejected', exchange: 'amq.direct', 'routing-keys': ['pay'] }
+    channel.publish('amq.fanout', 'k', Buffer.from('m'), { headers: { 'x-death': [death] } })
+    channel.sendToQueue('signed', Buffer.from('s'), { userId: 'root' })
+    await channel.waitForConfirms()
+    const bob = { accessKey: 'bob', secretKey: 'bob-secret' }
+    cli.credentials = bob
+    await cli.fails('queue move signed --to-queue work --yes', /user_id property set to 'root'/)
+    const { mock } = t.mock.method(Caller.prototype, 'logRefusal')
+    assert.deepEqual(await cli.sees('dlq redrive Queue:own --dry-run', 'wouldSend', 'failed'), ['0 1'])
+    assert.equal(mock.callCount(), 0)
+    await cli.fails('dlq redrive Queue:own', /write access to exchange 'amq.direct'/)
+    assert.equal(mock.callCount(), 1)
+    cli.credentials = ROOT
+    await cli.does(
+      'dlq redrive Queue:own',
+      'queue move signed --to-queue work --yes',
+      'acl grant User:bob Exchange:amq.fanout Sub --decision Deny',
+    )
+    assert.deepEqual(await cli.sees('queue browse work', 'body'), ['m', 's'])
+    cli.credentials = bob
+    assert.deepEqual(await cli.sees('queue browse work', 'body'), ['s'])
   })
 
   it('sends one batch per second at a rate, and stops when it is interrupted', async (t) => {
@@ -223,6 +295,8 @@ describe('the dead letters of queues', () => {
     assert.deepEqual(await cli.sees('dlq summary', 'queueName'), ['dead'])
     const [again] = await drain(channel, 'pay')
     assert.deepEqual([again?.fields.exchange, again?.fields.routingKey], ['shop', 'pay.e'])
+    for (const command of ['delete Queue:dead --yes', 'redrive Queue:dead'])
+      await cli.fails(`dlq ${command} --grep `, /--grep must not be empty/)
     await cli.fails('dlq delete Queue:dead --key mail.b', /--yes/)
     assert.deepEqual(await cli.sees('dlq delete Queue:dead --key mail.b --yes', 'messages'), ['1'])
     await channel.deleteQueue('mail')
@@ -234,6 +308,20 @@ describe('the dead letters of queues', () => {
     await cli.fails('dlq list Queue:dead --id x', /--id must be/)
     await cli.fails('dlq redrive Queue:dead --again', /--again does not apply/)
     await cli.fails('dlq list Mqtt:a', /takes no name/)
+  })
+
+  it('count their deaths across a redrive from a dead-letter exchange', async (t) => {
+    const { channel, cli } = await start(t)
+    await cli.does('queue create dead', 'binding create amq.fanout dead')
+    await channel.assertQueue('work', { deadLetterExchange: 'amq.fanout' })
+    await cli.does('queue send work m')
+    for (const deaths of ['1', '2']) {
+      channel.reject((await channel.get('work')) || assert.fail('no message'), false)
+      await eventually(async () =>
+        assert.deepEqual(await cli.sees('dlq list Queue:dead', 'deaths'), [deaths]),
+      )
+      await cli.does('dlq redrive Queue:dead')
+    }
   })
 
   it('are not seen in the work queues of an exchange that has them under another key', async (t) => {
@@ -281,6 +369,24 @@ describe('the dead letters of queues', () => {
 })
 
 describe('tail and message send', () => {
+  it('cannot read the history of a queue', async (t) => {
+    const { channel, system } = await start(t)
+    await fill(channel, 'jobs', 'ab')
+    await channel.get('jobs', { noAck: true })
+    const { admin } = await system.client()
+    const scan = async (): Promise<string> => {
+      const extFields = { vhost: '/', queue: 'jobs', scope: 'arrivals', next: '0' }
+      const request = { code: amqpCalls.TERN_SCAN_QUEUE.code, extFields }
+      const { body } = await admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request)
+      const { items }: { items: { bodyBase64: string }[] } = JSON.parse(String(body))
+      return items.map(({ bodyBase64 }) => atob(bodyBase64)).join('')
+    }
+    assert.equal(await scan(), 'ab')
+    const later = Date.now() + 61_000
+    t.mock.getter(QueueEngine.prototype, 'nowMs', () => later)
+    assert.equal(await scan(), 'b')
+  })
+
   for (const [tail, send] of [
     ['Queue:jobs', 'Queue:jobs'],
     ['Mqtt:home/#', 'Mqtt:home/lamp'],

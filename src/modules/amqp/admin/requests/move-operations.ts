@@ -6,7 +6,14 @@ import type { Request } from '../../../../protocol/frame/request.ts'
 import type { VhostPermit } from '../../model/access/vhost-permit.ts'
 import { deadLetterQueuesOf } from '../../model/dead-letter-queues.ts'
 import type { LastDeath } from '../../model/moves/last-death.ts'
-import { checkRoom, type MoveTarget, toExchange, toOrigin, toQueue } from '../../model/moves/move-target.ts'
+import {
+  checkDestinations,
+  checkRoom,
+  type MoveTarget,
+  toExchange,
+  toOrigin,
+  toQueue,
+} from '../../model/moves/move-target.ts'
 import { scanQueue } from '../../model/moves/queue-scan.ts'
 import { DEMAND_SHIFT } from '../../model/types/outcome.ts'
 import { HostError, invalidRequest } from '../../model/types/vhost-error.ts'
@@ -83,6 +90,7 @@ export const moveOperations: VhostOperations<RequestName> = {
 
   TERN_PREVIEW_DEAD_LETTERS(request, adminRequest) {
     const source = sourceOf(request, adminRequest, 'letters')
+    source.permit.logsRefusals = false
     return eachMessage(source, request.boolean('isRedrive') ? toOrigin(source.permit) : () => undefined)
   },
 
@@ -120,6 +128,7 @@ function sourceOf(request: Request, adminRequest: AdminRequest, scope: MessageSe
   const [key, grep, cause, origin] = ['key', 'grep', 'cause', 'origin'].map((each) =>
     request.optionalText(each),
   )
+  if (grep === '') throw invalidRequest('grep must not be empty')
   const countMax = Math.min(readCount(request, 'max') ?? BATCH_MAX, BATCH_MAX)
   return { permit, queue, countMax, selection: { scope, next, end, fromMs, toMs, key, grep, cause, origin } }
 }
@@ -135,6 +144,7 @@ async function transfer(source: Source, adminRequest: AdminRequest, target: Move
     message.deductElapsedTtl(engine.nowMs)
     message.lacksPriority = formats.of(format).propertiesOf(message).priority === undefined
     const route = target(message, death)
+    if (!death) checkDestinations(source.queue, route)
     for (const queue of route.queues) checkRoom(host, queue, message)
     login.caller.admitSend({}, 1, bodyBytes)
     const bits = host.publisher.store(route, adminRequest) >> DEMAND_SHIFT
@@ -153,8 +163,8 @@ async function transfer(source: Source, adminRequest: AdminRequest, target: Move
 }
 
 /**
- * Handles a batch of messages. A message that is refused stays, and the next one follows. Any other error ends the
- * batch, and is thrown only if the batch has no result to report.
+ * Handles a batch of messages. A message that is refused stays, and the next one follows. Any other `MqError`
+ * ends the batch, and is thrown only if the batch has no result to report.
  */
 async function eachMessage(
   { countMax, permit, queue, selection }: Source,
@@ -170,7 +180,7 @@ async function eachMessage(
       if (death) origins.set(death.origin, (origins.get(death.origin) ?? 0) + 1)
     } catch (error) {
       if (!concernsOneMessage(error, death)) {
-        if (messages + failed === 0) throw error
+        if (messages + failed === 0 || !(error instanceof MqError)) throw error
         return false
       }
       failed++

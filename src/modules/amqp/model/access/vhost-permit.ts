@@ -41,6 +41,8 @@ export function subjectOf(kind: DestinationKind, name: string): string {
 export class VhostPermit {
   /** Replaced when the client renews its secret. */
   login: VhostLogin
+  /** False in a dry run, which attempts nothing. */
+  logsRefusals = true
   readonly host: VirtualHost
   readonly #filter: ReadFilter
   #checked: readonly unknown[] = []
@@ -203,7 +205,7 @@ export class VhostPermit {
   #refusal(operation: VhostOperation, kind: DestinationKind, name: string, part = ''): VhostDenial {
     const action = VHOST_OPERATIONS[operation].permission
     const reason = `${action} access to ${part}${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
-    this.login.caller.logRefusal(reason)
+    if (this.logsRefusals) this.login.caller.logRefusal(reason)
     return new VhostDenial(reason, subjectOf(kind, name), action)
   }
 }

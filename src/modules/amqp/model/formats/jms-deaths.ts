@@ -8,7 +8,7 @@ import { type Table, Timestamp } from '../types/table.ts'
 
 export const DEATH_HEADER = 'x-death'
 
-/** Lists the routes that a message had before an operator moved it to an exchange. A line is `exchange key`. */
+/** Lists the routes that a message had before an operator redrove it, or moved it to an exchange. A line is `exchange key`. */
 export const MOVED_HEADER = 'x-moved-from'
 
 const LINE = /^(\d{1,15}) ([a-z_]+) (\d{1,15}) ([^ ]*) ([^ ]*) ([^ ]*)$/
@@ -43,8 +43,8 @@ export function withDeath(
   return [first.join(' '), ...lines.filter((line) => line !== same).map(([text]) => text)].join('\n')
 }
 
-export function withEarlierRoute(header: unknown, { exchange, key, moreKeys }: QueueMessage): string {
-  const added = [key, ...moreKeys].map((each) => `${escaped(exchange)} ${escaped(each)}`)
+export function withEarlierRoute(header: unknown, exchange: string, keys: readonly string[]): string {
+  const added = keys.map((each) => `${escaped(exchange)} ${escaped(each)}`)
   return [...new Set([...added, ...(typeof header === 'string' ? header.split('\n') : [])])].join('\n')
 }
 

@@ -12,12 +12,15 @@ const SCAN_MS_MAX = 1000
 /** The most ids that a search for new messages passes at once. Those of other queues count too. */
 const ARRIVALS_PER_STEP = 256
 
+/** A tail gets a message that is no longer ready only up to this age, so that it cannot read the queue's history. */
+const ARRIVAL_AGE_MS_MAX = 60_000
+
 /** Gets a selected message. @returns false to end the scan before this message */
 export type Visitor = (message: QueueMessage, death: LastDeath | undefined) => boolean
 
 /**
  * Visits the selected messages that a user may get, oldest first. Each is ready while the visitor runs, unless the
- * selection is of `arrivals`.
+ * selection is of `arrivals` and the message is recent.
  * @returns the range that remains
  */
 export async function scanQueue(
@@ -35,8 +38,10 @@ export async function scanQueue(
   const offer = (id: number, message: QueueMessage): boolean => {
     if (engine.epoch !== epoch || !engine.isServing || queue.isDeleted)
       throw new MqError('notFound', `queue '${queue.name}' was deleted or loaded again`)
+    const isRecent = isTail && engine.nowMs - message.storedMs <= ARRIVAL_AGE_MS_MAX
     // Check again, because a consumer or another scan can have taken the message during the read.
-    if ((!isTail && engine.nextReadyId(queue, id) !== id) || permit.readable?.(message) === false) return true
+    if ((!isRecent && engine.nextReadyId(queue, id) !== id) || permit.readable?.(message) === false)
+      return true
     const death = selection.scope === 'letters' ? lastDeathOf(permit.host, queue, message) : undefined
     return !isSelected(permit, message, death, selection) || visit(message, death)
   }

@@ -75,7 +75,7 @@ export type ScanRange = Readonly<Record<'next' | 'end', number>>
 
 /** The messages that a scan selects. */
 export type MessageSelection = {
-  /** `letters`: the ready dead letters. `arrivals`: new messages, even if consumed since. Default: the ready messages. */
+  /** `letters`: the ready dead letters. `arrivals`: also recent ones that are consumed. Default: the ready messages. */
   readonly scope: 'letters' | 'arrivals' | undefined
 } & { readonly [Name in keyof ScanRange | 'fromMs' | 'toMs']?: number | undefined } & {
   readonly [Name in 'key' | 'grep' | 'cause' | 'origin']?: string | undefined
