@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { type ConfirmChannel, connect, type Message } from 'amqplib'
+import kafkajs from 'kafkajs'
 import { connectAsync, type MqttClient } from 'mqtt'
 import { ClientError } from '#ternmq/client/client-error.ts'
+import { keyOf } from '#ternmq/modules/amqp/model/jms-message/destination.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
@@ -122,6 +124,79 @@ describe('the overview', () => {
     assert.deepEqual(await site.cli.sees('status', 'backlog', 'deadLetters'), ['2 0'])
   })
 
+  it('keeps the backlog of a retry loop whose workers are gone', async (t) => {
+    const { channel: open, cli } = await start(t)
+    const channel = await open('shop')
+    const to = (queue: string): object => ({ deadLetterExchange: '', deadLetterRoutingKey: queue })
+    await channel.assertQueue('work', to('retry'))
+    await channel.assertQueue('retry', { ...to('work'), messageTtl: 600_000 })
+    await channel.assertQueue('offers', { ...to('expired'), messageTtl: 600_000 })
+    await channel.assertQueue('expired')
+    for (const [queue, count] of Object.entries({ work: 4, retry: 2, expired: 1 }))
+      await fill(channel, queue, count)
+    assert.deepEqual(await cli.sees('status', 'backlog', 'deadLetters'), ['6 1'])
+  })
+
+  it('counts each stream once, in any virtual host', async (t) => {
+    const { channel: open, cli, system } = await start(t)
+    await cli.does('vhost create shop')
+    const other = await connect(`amqp://${system.addressOf('amqp')}/shop`)
+    for (const channel of [await open('root'), await other.createConfirmChannel()]) {
+      await channel.assertQueue('log', { arguments: { 'x-queue-type': 'stream' } })
+      await fill(channel, 'log', 2)
+      await channel.prefetch(10)
+      let count = 0
+      await channel.consume('log', () => count++, { arguments: { 'x-stream-offset': 'first' } })
+      await until(() => count === 2)
+    }
+    assert.deepEqual(await cli.sees('broker summary', 'inTotal', 'outTotal'), ['4 4'])
+    const rows = await cli.sees('cluster overview', 'kind', 'vhost', 'bytes')
+    assert.deepEqual(rows.flatMap((row) => /^(.*) [1-9]\d*$/.exec(row)?.[1] ?? []).sort(), [
+      'queue shop',
+      'topic ',
+    ])
+  })
+
+  it('has queues in top also if topics and groups are larger [sweep]', async (t) => {
+    const { cli } = await shop(t)
+    await cli.does('queue delete invoices --yes', 'queue delete failed --yes')
+    const { out } = await cli.run('top', '--times', '1', '--interval-seconds', '1', '--topics', '1')
+    assert.match(out, /^session Lamp-1 .* 2$/m)
+  })
+
+  it('hides the clients of other users without the tag monitoring [sweep]', async (t) => {
+    const settings = { ...GUARDED, kafkaListenPort: '0' }
+    const { channel: open, cli, system } = await start(t, settings)
+    cli.credentials = ROOT
+    await cli.does(
+      'acl create-user watcher --password watcher-secret',
+      'acl grant User:watcher Cluster:* Get',
+      'acl grant User:watcher Queue:jobs Sub',
+      'topic create clicks --queues 1',
+    )
+    const channel = await open('', 'root:root-secret')
+    await channel.assertQueue('jobs')
+    await channel.consume('jobs', () => undefined)
+    await fill(channel, 'jobs', 1)
+    const producer = new kafkajs.Kafka({
+      brokers: [system.addressOf('kafka')],
+      sasl: { mechanism: 'plain', username: 'root', password: 'root-secret' },
+      logLevel: kafkajs.logLevel.NOTHING,
+      connectionTimeout: 30_000,
+    }).producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
+    await producer.connect()
+    t.after(() => producer.disconnect())
+    await producer.send({ topic: 'clicks', messages: [{ value: 'x' }] })
+    const seen = async (): Promise<string> =>
+      [
+        ...(await cli.sees('client list', 'protocol', 'user')).filter((row) => row.startsWith('kafka')),
+        ...(await cli.sees('cluster problems --stuck-seconds 0', 'client', 'address', 'finding')),
+      ].join()
+    assert.match(await seen(), /^kafka root,root@\S+ \S+ Client root@/)
+    cli.credentials = { accessKey: 'watcher', secretKey: 'watcher-secret' }
+    assert.match(await seen(), /^kafka , {2}A client of queue jobs /)
+  })
+
   it('names only what the rights of a user show [sweep]', async (t) => {
     const site = await start(t, GUARDED)
     const { cli } = site
@@ -214,6 +289,47 @@ describe('problems', () => {
     await channel.cancel(consumerTag)
   })
 
+  it('are critical for a stuck single active consumer, but do not fail doctor [sweep]', async (t) => {
+    const { channel: open, cli } = await start(t)
+    const channel = await open('worker')
+    await channel.assertQueue('jobs', { arguments: { 'x-single-active-consumer': true } })
+    await channel.prefetch(1)
+    for (let count = 0; count < 2; count++) await channel.consume('jobs', () => undefined)
+    await fill(channel, 'jobs', 3)
+    assert.deepEqual(await problems(cli, 'severity', 'kind'), ['critical stuckConsumer'])
+    cli.onRequest = ({ code, extFields }) => {
+      if (code === RequestCode.TERN_REPORT_TROUBLES) Object.assign(extFields ?? {}, { stuckMs: '0' })
+    }
+    assert.match((await cli.sees('doctor --read-only', 'finding')).join(), /Warning: Client worker@/)
+  })
+
+  it('leave out broadcasts without listeners, unless they are mandatory', async (t) => {
+    const { channel: open, cli } = await start(t)
+    const channel = await open('shop')
+    await channel.assertExchange('celeryev', 'topic')
+    for (const exchange of ['celeryev', 'amq.fanout']) channel.publish(exchange, 'a', Buffer.from('x'))
+    channel.publish('', keyOf({ kind: 'tempTopic', name: 'gone' }), Buffer.from('x'))
+    await channel.waitForConfirms()
+    assert.deepEqual(await problems(cli), [])
+    channel.publish('celeryev', 'a', Buffer.from('x'), { mandatory: true })
+    await fill(channel, 'typo', 1)
+    assert.deepEqual(await problems(cli, 'exchange', 'count'), ['amq.default 2', 'celeryev 2'])
+  })
+
+  it('keep their alert when larger ones fill the list [sweep]', async (t) => {
+    const { channel: open, cli } = await start(t, { alertAfterMs: '0', alertCheckIntervalMs: '100' }, true)
+    const channel = await open('shop')
+    const alerts = (): Promise<string[]> => cli.sees('broker alerts', 'subject')
+    await fill(channel, 'typo', 1)
+    await until(async () => (await alerts()).includes('/amq.default'))
+    for (let index = 0; index < 100; index++) {
+      await channel.assertExchange(`e${index}`, 'direct', { durable: false })
+      for (const key of 'ab') channel.publish(`e${index}`, key, Buffer.from('x'))
+    }
+    await until(async () => (await alerts()).includes('/e99'))
+    assert.ok((await alerts()).includes('/amq.default'))
+  })
+
   for (const clean of [false, true])
     it(`name a device that acknowledges nothing, with clean=${clean}`, async (t) => {
       const { cli, device } = await start(t)
@@ -258,6 +374,10 @@ describe('problems', () => {
         .sort()
         .join()
     await until(async () => (await alerts()) === 'takeovers twin,unroutable /paid')
+    assert.match(
+      (await cli.sees('broker alerts', 'finding')).join(),
+      /twin was taken over [^:]* ago\. If two/,
+    )
     await cli.does('session disconnect twin')
     await until(async () => (await alerts()) === 'unroutable /paid')
   })

@@ -11,7 +11,7 @@ import type { Report } from './report.ts'
 
 const ROWS_MAX = 10
 
-/** Reports stuck consumers, unroutable messages and takeovers. Only a queue that is stuck as a whole fails. */
+/** Warns of stuck consumers, unroutable messages and takeovers. None fails, because a long job looks stuck too. */
 export async function checkDestinations(
   context: VerbContext,
   broker: BrokerAddress,
@@ -23,11 +23,9 @@ export async function checkDestinations(
   const groups = await groupReportsAt(survey, broker, {}, 'ages')
   for (const each of groups.filter(({ group }) => !isSystemGroup(group)))
     for (const problem of backlogProblems(summaryOf(each.group, [{ broker, report: each }]), STUCK_MS, []))
-      if (problem.kind === 'stuck') problems.push({ ...problem, severity: 'warning' })
-  for (const [index, { command, finding, kind, severity }] of problems.entries()) {
+      if (problem.kind === 'stuck') problems.push(problem)
+  for (const [index, { command, finding, kind }] of problems.entries()) {
     if (problems[index - ROWS_MAX]?.kind === kind) continue
-    const what = `clients of ${broker.brokerName}`
-    if (severity === 'critical') report(what, finding, `restart the client. See ${command}`)
-    else report(what, `Warning: ${finding} See ${command}`)
+    report(`clients of ${broker.brokerName}`, `Warning: ${finding} See ${command}`)
   }
 }

@@ -27,17 +27,18 @@ export function problemOf(broker: string, trouble: Trouble): Problem | undefined
   const ofSession = { session: name, command: commandFor(['session', 'show', `--broker=${broker}`], at) }
   switch (kind) {
     case 'stuckConsumer': {
-      const finding = `Client ${client} of queue ${name} in virtual host ${vhost} ${stuckText(trouble)}`
+      const who = client === undefined ? 'A client' : `Client ${client}`
+      const finding = `${who} of queue ${name} in virtual host ${vhost} ${stuckText(trouble)}`
       return { ...about, queueName: name, finding, command: commandFor(['queue', 'consumers'], at) }
     }
     case 'stuckSession':
       return {
         ...about,
         ...ofSession,
-        finding: `MQTT client ${name} at ${addresses[0]} ${stuckText(trouble)}`,
+        finding: `MQTT client ${name}${addressText(' at', addresses)} ${stuckText(trouble)}`,
       }
     case 'takeovers': {
-      const finding = `MQTT session ${name} was taken over ${count} times in a row, last ${spanText(sinceMs)} ago, from ${addresses.join(' by ')}. If two devices use this client id, give each its own.`
+      const finding = `MQTT session ${name} was taken over ${count} times in a row, last ${spanText(sinceMs)} ago${addressText(', from', addresses)}. If two devices use this client id, give each its own.`
       return { ...about, ...ofSession, finding }
     }
     case 'unroutable': {
@@ -47,6 +48,10 @@ export function problemOf(broker: string, trouble: Trouble): Problem | undefined
     default:
       return undefined
   }
+}
+
+function addressText(prefix: string, addresses: readonly string[]): string {
+  return addresses.length === 0 ? '' : `${prefix} ${addresses.join(' by ')}`
 }
 
 function stuckText({ ageMs, backlog = 0, count, sinceMs }: Trouble): string {

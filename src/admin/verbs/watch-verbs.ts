@@ -17,7 +17,7 @@ import { filterOf, filterOptions } from '../messages/message-filter.ts'
 import { lineOf, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, optionalInteger, required, text, timeMs, timeOption } from '../option.ts'
-import { destinationReports, overviewOf } from '../reports/overview.ts'
+import { destinationReports, mergedDestinations, overviewOf } from '../reports/overview.ts'
 import { totalsText } from '../reports/overview-rows.ts'
 import { ReportingCluster } from '../reports/reporting-cluster.ts'
 import { topicEndsAt } from '../topics/topic-ends.ts'
@@ -197,10 +197,13 @@ async function otherDestinations(
 ): Promise<{ rows: Row[]; lines: string[] }> {
   const parts = await destinationReports(survey, { max })
   if (parts.every(({ reports }) => reports.length === 0)) return { rows: [], lines: [] }
-  const { top, totals } = await overviewOf(survey, { max }, parts)
-  const rows = top
+  const { totals } = await overviewOf(survey, { max }, parts)
+  const rows = mergedDestinations(parts)
     .filter(({ broker }) => broker !== undefined)
-    .toSorted((one, other) => (other.inPerSecond ?? 0) - (one.inPerSecond ?? 0))
+    .toSorted(
+      (one, other) =>
+        (other.inPerSecond ?? 0) - (one.inPerSecond ?? 0) || (other.backlog ?? 0) - (one.backlog ?? 0),
+    )
     .slice(0, max)
     .map(({ backlog, inPerSecond, kind, name, vhost = '/' }) => ({
       topic: `${kind} ${name}${vhost === '/' ? '' : ` in ${vhost}`}`,

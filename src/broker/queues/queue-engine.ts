@@ -410,14 +410,14 @@ export class QueueEngine implements BrokerFeature {
     this.#requireRun().dispatchers.getOne(queue, taker)
   }
 
-  /** Returns, for each consumer of a queue, how long it has had unacknowledged messages and has settled none. */
+  /** Returns, how long each consumer has had unacknowledged messages and has settled none. Standby consumers are left out. */
   stallsMsOf(queue: Queue): number[] {
     const consumers = this.#run?.dispatchers.find(queue)?.consumers
     const { nowMs } = this
-    return Array.from(
-      consumers?.all ?? [],
-      (each) => consumers?.unackedOf(each)?.report(nowMs).stalledMs ?? 0,
-    )
+    return [...(consumers?.all ?? [])].flatMap((each) => {
+      const { count = 0, stalledMs = 0 } = consumers?.unackedOf(each)?.report(nowMs) ?? {}
+      return count > 0 || consumers?.isActive(each) ? stalledMs : []
+    })
   }
 
   /** Reads the age of a queue's oldest message, ready or not. Undefined if it has none, or that cannot be read. */

@@ -16,7 +16,6 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { HandlersByCode, Request } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 import type { DestinationName } from '../../protocol/model/destinations.ts'
-import type { ListedClient } from '../../protocol/model/listed-client.ts'
 
 /** The server's settings, accounts and state that admin tools read and change. */
 export interface Management {
@@ -93,8 +92,8 @@ export interface Visibility {
   sees(name: DestinationName): boolean
   /** Like `sees`, for a name from the past, such as that of an alert. Default: `sees`. */
   seesFormer?(name: DestinationName): boolean
-  /** Whether the sender may see the user of a client with `vhost`, and what it uses. */
-  seesClient?(client: ListedClient): boolean
+  /** Whether the sender may see which clients a user has, and what they use. */
+  seesClientsOf?(user: string): boolean
 }
 
 export const NOTHING_VISIBLE: Visibility = { sees: () => false }

@@ -53,6 +53,8 @@ export interface Trouble {
   readonly sinceMs: number
   /** The client's name, as in the client list. */
   readonly client?: string | undefined
+  /** The client's user, if only some may see who the client is. */
+  readonly user?: string | undefined
   /** The client's address. For takeovers, the addresses of the last two connections. */
   readonly addresses?: readonly string[] | undefined
   /** For a stuck client: the backlog of its destination, and the age of the oldest message in it. */
@@ -60,6 +62,10 @@ export interface Trouble {
   readonly ageMs?: number | undefined
   /** Whether a queue is stuck with all its consumers. */
   readonly isCritical?: boolean | undefined
+}
+
+export function withoutClient(trouble: Trouble): Trouble {
+  return { ...trouble, client: undefined, user: undefined, addresses: undefined }
 }
 
 /** The response to TERN_REPORT_DESTINATIONS. It has no consumer groups, because they span brokers. */

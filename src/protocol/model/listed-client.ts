@@ -20,8 +20,7 @@ export interface ListedClient {
   readonly library?: string | undefined
   /** Where it sends to or consumes from; at most `USES_MAX`. */
   readonly uses?: readonly DestinationName[] | undefined
-  /** Its virtual host or MQTT session, whose module decides who may see the client. They stay in the broker. */
-  readonly vhost?: string
+  /** Its MQTT session, whose module decides who may see the client. It stays in the broker. */
   readonly session?: string
 }
 

@@ -15,7 +15,7 @@ import { ReportSlices } from './report-page.ts'
 import { topicDestinations } from './topic-destinations.ts'
 
 /** The most problems of one kind that a broker reports. */
-const TROUBLES_MAX = 100
+export const TROUBLES_MAX = 100
 
 /** What a module reports, with the facts that stay in the broker. */
 export type WithQueue<Item> = Item & {
@@ -23,6 +23,8 @@ export type WithQueue<Item> = Item & {
   readonly queue?: Queue | undefined
   /** With it, the queue gets its own history. */
   readonly status?: QueueStatus
+  /** The system topic that stores its messages. The broker reports that topic's size for it. */
+  readonly topic?: string | undefined
 }
 
 /**
@@ -89,9 +91,11 @@ export class Destinations {
       // Check the rights last, because that costs more than all the rest.
       for (const top of tops) if (top.wants(each) && sees(each)) top.add(each)
     }
+    const withSize = (each: WithQueue<Destination>): WithQueue<Destination> =>
+      each.topic === undefined ? each : { ...each, bytes: sizes?.topics.get(each.topic)?.liveBytes }
     for (const list of [topicDestinations(this.#broker, sizes?.topics), this.ofModules()])
       for (const each of list) {
-        if (each) add(each)
+        if (each) add(withSize(each))
         if (slices.isDue()) await slices.pause()
       }
     return { totals, top: await this.#withAges<Destination>(new Set(tops.flatMap(({ items }) => items))) }
@@ -123,7 +127,7 @@ export class Destinations {
     const found: Item[] = []
     for (const item of items) {
       const ageMs = item.queue && (await this.#broker.queues.oldestAgeMs(item.queue))
-      found.push({ ...item, ageMs, queue: undefined, status: undefined })
+      found.push({ ...item, ageMs, queue: undefined, status: undefined, topic: undefined })
       if (slices.isDue()) await slices.pause()
     }
     return found

@@ -1,6 +1,6 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
-import { usesOf } from '../model/listing.ts'
-import { tableOf, type Value } from '../model/types/table.ts'
+import { clientNameOf, usesOf } from '../model/listing.ts'
+import type { Value } from '../model/types/table.ts'
 import type { OpenSession } from './connection/open-session.ts'
 
 /** Patterns that detect a client's language from its `platform` and `product` properties. */
@@ -17,31 +17,31 @@ const LANGUAGES: readonly (readonly [RegExp, string])[] = [
 
 /** Lists connections for the admin tools. An unused connection counts as a producer. */
 export function* listedClients(sessions: Iterable<OpenSession>): Iterable<ListedClient> {
-  for (const { host, inputs, parts, peer, permit, terms } of sessions) {
+  for (const session of sessions) {
+    const { host, inputs, parts, peer } = session
+    const facts = session.facts()
     const { clock } = parts.broker.host
-    const { connection_name: name, platform, product, version } = tableOf(terms.properties)
+    const { platform, product, version } = facts.clientProperties
     const library = `${truncatedText(platform)} ${truncatedText(product)}`
     const row = {
-      client: `${truncatedText(name) || permit.login.name}@${peer.address}`,
+      client: clientNameOf(facts),
       group: '',
       address: peer.address,
       language: LANGUAGES.find(([pattern]) => pattern.test(library))?.[1] ?? 'OTHER',
       version: truncatedText(version),
       protocol: 'amqp',
-      ...{ user: permit.login.name, vhost: host.name, library: truncatedText(product) },
+      user: facts.user,
+      library: truncatedText(product),
       heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + peer.lastActiveMs),
     }
     const channels = [...inputs.values()].map(({ channel }) => channel)
     const consumes = channels.some(({ consuming }) => consuming)
-    const targets = channels.flatMap(({ lastExchange: exchange, lastKey }) => {
-      if (exchange === undefined) return []
-      return exchange === ''
-        ? ({ kind: 'queue', name: lastKey } as const)
-        : ({ kind: 'exchange', name: exchange } as const)
-    })
+    const targets = channels.flatMap(({ lastExchange, lastKey }) =>
+      lastExchange === undefined ? [] : [[lastExchange, lastKey] as const],
+    )
     const queues = channels
       .flatMap(({ consuming }) => [...(consuming?.consumers.values() ?? [])])
-      .map(({ queue }) => ({ kind: 'queue', name: queue.name }) as const)
+      .map(({ queue }) => ['', queue.name] as const)
     if (!consumes || targets.length > 0) yield { ...row, kind: 'producer', uses: usesOf(host.name, targets) }
     if (consumes) yield { ...row, kind: 'consumer', uses: usesOf(host.name, queues) }
   }

@@ -6,14 +6,19 @@ import type { VirtualHost } from './virtual-host.ts'
 type Keys = Map<string | undefined, boolean>
 
 /**
- * Finds, in steps, the queues to which other queues send their dead letters. The target of a queue with a TTL counts
- * only without consumers, because such a queue usually delays retries and sends them back to a work queue.
+ * Finds, in steps, the queues to which other queues send their dead letters. A queue with a TTL and a dead-letter
+ * exchange usually delays retries, and sends them back to a work queue. So it never counts, and its target counts only
+ * if that has neither consumers nor a dead-letter exchange.
  */
 export function* deadLetterQueuesOf(host: VirtualHost): Generator<undefined, ReadonlySet<Queue>> {
   const found = new Set<Queue>()
   const add = (name: string, isCertain: boolean): void => {
     const queue = host.queues.find(name)
-    if (queue && (isCertain || host.queues.statusOf(queue).consumers === 0)) found.add(queue)
+    if (!queue) return
+    const { settings, ttlMs } = host.queues.rulesOf(queue)
+    const forwards = typeof settings['dead-letter-exchange'] === 'string'
+    if (forwards && Number.isFinite(ttlMs)) return
+    if (isCertain || (!forwards && host.queues.statusOf(queue).consumers === 0)) found.add(queue)
   }
   const exchanges = new Map<string, Keys>()
   for (const queue of host.queues.all()) {

@@ -98,8 +98,15 @@ export function clientNameOf({ clientProperties, remote, user }: ConnectionFacts
   return `${(typeof name === 'string' && name.slice(0, 255)) || user}@${endpointText(remote)}`
 }
 
-/** The first few different queues and exchanges that a client uses, for the client list. */
-export function usesOf(vhost: string, all: readonly DestinationName[]): DestinationName[] {
+/** The first few different queues and exchanges that a client uses. At the default exchange, the key names a queue. */
+export function usesOf(
+  vhost: string,
+  targets: readonly (readonly [exchange: string, key: string])[],
+): DestinationName[] {
+  const all = targets.map(
+    ([exchange, key]): DestinationName =>
+      exchange === '' ? { kind: 'queue', name: key, vhost } : { kind: 'exchange', name: exchange, vhost },
+  )
   const distinct = new Map(all.map((each) => [destinationKeyOf(each), each]))
-  return [...distinct.values()].slice(0, USES_MAX).map((each) => ({ ...each, vhost }))
+  return [...distinct.values()].slice(0, USES_MAX)
 }

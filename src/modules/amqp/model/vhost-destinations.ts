@@ -65,6 +65,7 @@ function destinationOf(
     stalledMs: unacked > 0 ? broker.queues.stallsMsOf(queue).reduce((a, b) => Math.max(a, b), 0) : undefined,
     queue,
     status,
+    topic: host.queues.privateTopicOf(queue),
   }
 }
 
@@ -97,6 +98,7 @@ function* stuckConsumers(
             count,
             sinceMs,
             client: clientNameOf(connection),
+            user: connection.user,
             addresses: [endpointText(connection.remote)],
           },
           ...stuck.get(consumer.queue),

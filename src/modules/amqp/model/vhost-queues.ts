@@ -165,6 +165,10 @@ export class VhostQueues {
     return (this.typeOf(queue) === 'stream' ? this.#streams : this.#engine).statusOf(queue)
   }
 
+  privateTopicOf(queue: Queue): string | undefined {
+    return this.typeOf(queue) === 'stream' ? this.#streams.privateTopicOf(queue) : undefined
+  }
+
   typeOf(queue: Queue): QueueType {
     return declarationOf(queue.shape).type
   }

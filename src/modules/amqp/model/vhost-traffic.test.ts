@@ -16,7 +16,7 @@ describe('HostTraffic', () => {
     const { traffic } = test.hosts
     for (const key of ['amq.rabbitmq.reply-to.gone', 'missing']) {
       test.publish('', key)
-      traffic.countReturn(testMessage('', [key]))
+      traffic.countReturn(undefined, testMessage('', [key]))
     }
     assert.deepEqual([traffic.dropped, traffic.returned], [0, 1])
   })

@@ -1,7 +1,8 @@
 import type { QueueTotals } from '../../../broker/queues/model/queue-counts.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { isDirectReplyKey } from './direct-replies.ts'
-import { type ExchangeDefinition, TOPIC_EXCHANGE } from './types/definitions.ts'
+import { isTempTopicKey } from './jms-message/destination.ts'
+import type { ExchangeDefinition } from './types/definitions.ts'
 import { ROUTED } from './types/outcome.ts'
 
 /** The upper bounds of RabbitMQ's message size buckets, in bytes. */
@@ -61,8 +62,11 @@ export class VhostTraffic extends PublishCounts {
   }
 
   /** Counts a `basic.return`, except for a direct reply, which never counts as unroutable. */
-  countReturn(message: QueueMessage): void {
-    if (!isReply(message)) this.returned++
+  countReturn(exchange: ExchangeDefinition | undefined, message: QueueMessage): void {
+    if (isReply(message)) return
+    this.returned++
+    const own = exchange && this.#byExchange.get(exchange)
+    if (own) this.#noteProblem(own, message)
   }
 
   countPublish(exchange: ExchangeDefinition | undefined, route: CountedRoute): void {
@@ -82,8 +86,12 @@ export class VhostTraffic extends PublishCounts {
     own.routed += routed
     if (!isUnroutable) return
     own.unroutable++
-    // JMS, STOMP and MQTT topics use this exchange, and a topic without subscribers is normal.
-    if (exchange.name !== TOPIC_EXCHANGE) own.lastUnroutableMs = this.#nowMs()
+    // Other exchanges broadcast, and having no listeners is normal there, unless the message is mandatory.
+    if (exchange.type === 'direct') this.#noteProblem(own, route.message)
+  }
+
+  #noteProblem(counts: PublishCounts, { key }: QueueMessage): void {
+    if (!isTempTopicKey(key)) counts.lastUnroutableMs = this.#nowMs()
   }
 }
 

@@ -74,7 +74,7 @@ export class RocketmqService implements Service {
       return {
         sees: (name) => all.some((each) => each.sees(name)),
         seesFormer: (name) => all.some((each) => each.seesFormer?.(name) ?? each.sees(name)),
-        seesClient: (client) => all.some((each) => each.seesClient?.(client)),
+        seesClientsOf: (user) => all.some((each) => each.seesClientsOf?.(user)),
       }
     }
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)

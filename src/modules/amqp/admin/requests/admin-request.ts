@@ -5,7 +5,6 @@ import type { Broker } from '../../../../broker/broker.ts'
 import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import type { DestinationName } from '../../../../protocol/model/destinations.ts'
-import type { ListedClient } from '../../../../protocol/model/listed-client.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { AdminParts, Visibility } from '../../../contract/management.ts'
 import type { DefinitionEntries } from '../../amqp091/management/definitions/definition-entries.ts'
@@ -107,9 +106,9 @@ export class AdminRequest implements Actor, Visibility {
     return this.#login?.hasTag('administrator') === true
   }
 
-  seesClient({ user, vhost }: ListedClient): boolean {
+  seesClientsOf(user: string): boolean {
     const login = this.#login
-    if (vhost === undefined || !login) return false
+    if (!login) return false
     return user === login.name || login.hasTag('administrator') || login.hasTag('monitoring')
   }
 

@@ -89,7 +89,7 @@ export class Channel extends ChannelOutput {
     const isReply = parts.amqp.vhosts.replies.route(host.name, message)
     if (isMandatory && !isReply && !(outcome & ROUTED)) {
       const { exchange, key: routingKey } = message
-      parts.amqp.vhosts.traffic.countReturn(message)
+      parts.amqp.vhosts.traffic.countReturn(host.exchanges.find(exchange), message)
       this.send('basic.return', {
         replyCode: REPLY_CODES.NO_ROUTE,
         replyText: 'NO_ROUTE',

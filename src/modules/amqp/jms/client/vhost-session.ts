@@ -7,7 +7,7 @@ import { VhostDenial, VhostPermit } from '../../model/access/vhost-permit.ts'
 import { amqpModel } from '../../model/amqp-model.ts'
 import { JMS_FEATURE } from '../../model/jms/jms-state.ts'
 import { type Destination, exchangeOf, keyOf } from '../../model/jms-message/destination.ts'
-import { usesOf } from '../../model/listing.ts'
+import { clientNameOf, usesOf } from '../../model/listing.ts'
 import { checkName } from '../../model/rules/value-checks.ts'
 import type { ChannelFacts, ConnectionFacts, VhostConnection } from '../../model/types/clients.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
@@ -200,29 +200,25 @@ export class VhostSession<Token> implements ConsumerOwner, VhostConnection {
   /** Lists the connection for the admin tools. An unused connection counts as a producer. */
   *listed(): Iterable<ListedClient> {
     const { address, lastActiveMs } = this.peer
-    const { clientId, language, product, version } = this.greeting
+    const { language, product, version } = this.greeting
     const { clock } = this.parts.broker.host
     // A STOMP client names no library, and its version is that of the protocol.
     const library = product.slice(0, SHOWN_LENGTH) || (version && this.parts.access.protocol.toUpperCase())
     const row = {
       ...{ address, language, group: '', version: version.slice(0, SHOWN_LENGTH) },
-      client: `${clientId || this.permit.login.name}@${address}`,
-      ...{ user: this.permit.login.name, vhost: this.host.name, library },
+      client: clientNameOf(this.facts()),
+      user: this.permit.login.name,
+      library,
       protocol: this.parts.access.protocol,
       heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + lastActiveMs),
     }
-    const targets = (this.lastSentTo ?? []).map((each) => {
-      const exchange = exchangeOf(each)
-      return exchange === ''
-        ? ({ kind: 'queue', name: keyOf(each) } as const)
-        : ({ kind: 'exchange', name: exchange } as const)
-    })
+    const targets = (this.lastSentTo ?? []).map((each) => [exchangeOf(each), keyOf(each)] as const)
     const queues = [...this.consumers]
       .flatMap(({ readers }) => [...readers.values()])
-      .map(({ queue }) => ({ kind: 'queue', name: queue.name }) as const)
+      .map(({ queue }) => ['', queue.name] as const)
     if (this.consumers.size === 0 || this.lastSentTo)
-      yield { ...row, kind: 'producer', uses: usesOf(row.vhost, targets) }
-    if (this.consumers.size > 0) yield { ...row, kind: 'consumer', uses: usesOf(row.vhost, queues) }
+      yield { ...row, kind: 'producer', uses: usesOf(this.host.name, targets) }
+    if (this.consumers.size > 0) yield { ...row, kind: 'consumer', uses: usesOf(this.host.name, queues) }
   }
 }
 

@@ -121,6 +121,8 @@ export interface Streams {
   configure(queue: Queue, settings: Table, isNew: boolean): void
   subscribe(queue: Queue, receiver: Receiver, options: ConsumerOptions, actor: Actor): Subscription
   statusOf(queue: Queue): QueueStatus
+  /** Returns the name of a stream's topic. Undefined if that is public, and so counts as a topic in the tools. */
+  privateTopicOf(queue: Queue): string | undefined
 }
 
 /** The savepoint that `rollBackTo` restores. */

@@ -52,7 +52,7 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
 
   onRecord(record: RecordScan): void {
     const { parts, reader } = this.#access
-    const { counts, queue } = this.#stream
+    const { counts, queue, topic } = this.#stream
     const message =
       reader.markOf(record) !== undefined ? reader.originalOf(record) : reader.convert(record, '', queue.name)
     const format = parts.vhosts.formats.of(message.format)
@@ -61,6 +61,7 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
     format.putHeaders(message, { [OFFSET_FIELD]: record.queueOffset })
     counts.delivered++
     parts.engine.totals.delivered++
+    if (topic.isSystem) parts.engine.totals.deliveredInVhosts++
     this.#receiver.deliver(message, this)
   }
 

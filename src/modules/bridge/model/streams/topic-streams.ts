@@ -63,6 +63,11 @@ export class TopicStreams implements Streams {
     }
   }
 
+  privateTopicOf(queue: Queue): string | undefined {
+    const name = this.#topicNameOf(queue)
+    return this.#access.parts.topics.isSystem(name) ? name : undefined
+  }
+
   check(queue: Queue, message: QueueMessage): void {
     this.#access.writer.check(this.#streamOf(queue).topic, message)
   }
@@ -77,6 +82,8 @@ export class TopicStreams implements Streams {
     const demand = writer.write(topic, message, shown, isAtomic)
     counts.published++
     parts.engine.totals.published++
+    // The broker counts the messages of a public topic itself.
+    if (topic.isSystem) parts.engine.totals.publishedInVhosts++
     return demand
   }
 

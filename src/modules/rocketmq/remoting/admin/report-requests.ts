@@ -18,7 +18,7 @@ import { encodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { type ReportDetail, reportDetails } from '../../../../protocol/body/reports.ts'
 import type { HandlersByCode, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { DESTINATIONS_MAX, STUCK_MS } from '../../../../protocol/model/destinations.ts'
+import { DESTINATIONS_MAX, STUCK_MS, withoutClient } from '../../../../protocol/model/destinations.ts'
 import type { Visibility } from '../../../contract/management.ts'
 import { ParkedCount } from '../../model/admin/parked-count.ts'
 import type { SenderPermissions } from '../guard/sender-permissions.ts'
@@ -80,9 +80,11 @@ export function reportHandlers(
     },
     [RequestCode.TERN_REPORT_TROUBLES]: async (request) => {
       const [stuckMs, visibility] = [request.optionalInteger('stuckMs', STUCK_MS), visibilityOf(request)]
-      return {
-        body: encodeJsonReport(await Destinations.of(broker).troubles(stuckMs, (at) => visibility.sees(at))),
-      }
+      const troubles = await Destinations.of(broker).troubles(stuckMs, (at) => visibility.sees(at))
+      const shown = troubles.map((each) =>
+        each.user === undefined || visibility.seesClientsOf?.(each.user) ? each : withoutClient(each),
+      )
+      return { body: encodeJsonReport(shown) }
     },
   }
 }

@@ -137,11 +137,11 @@ export function connectionHandlers(
 
 /** Leaves out the clients, users and destinations that the modules hide from a sender. */
 function visibleClients(all: readonly ListedClient[], visibility: Visibility): ListedClient[] {
-  return all.flatMap(({ session, vhost, ...client }) => {
+  return all.flatMap(({ session, ...client }) => {
     if (session !== undefined && !visibility.sees({ kind: 'session', name: session })) return []
-    if (vhost !== undefined && !visibility.seesClient?.({ ...client, vhost }))
+    if (session === undefined && client.user !== undefined && !visibility.seesClientsOf?.(client.user))
       return { ...client, user: undefined, uses: undefined }
-    return { ...client, uses: client.uses?.filter((each) => each.kind === 'topic' || visibility.sees(each)) }
+    return { ...client, uses: client.uses?.filter((each) => visibility.sees(each)) }
   })
 }
 
