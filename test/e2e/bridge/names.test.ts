@@ -198,13 +198,15 @@ describe('names between protocols', () => {
         channel.publish('amq.topic', replyTo, Buffer.from('older'), { correlationId })
       })
       await device.subscribeAsync('door/#')
-      const properties = { responseTopic: 'door/v1.2/answer', correlationData: Buffer.from('7') }
-      await device.publishAsync('devices/door/ask', 'open?', { properties })
-      await until(() => answers.length === 4)
-      assert.deepEqual(
-        answers.sort(),
-        ['amqp', 'amqp10', 'older', 'stomp'].map((by) => `door/v1.2/answer ${by} 7`),
-      )
+      for (const responseTopic of ['door/v1.2/answer', 'door/a,victim', 'door/x ', 'door/a?consumer.b=c']) {
+        const properties = { responseTopic, correlationData: Buffer.from('7') }
+        await device.publishAsync('devices/door/ask', 'open?', { properties })
+        await until(() => answers.length === 4)
+        assert.deepEqual(
+          answers.splice(0).sort(),
+          ['amqp', 'amqp10', 'older', 'stomp'].map((by) => `${responseTopic} ${by} 7`),
+        )
+      }
     } finally {
       await Promise.all([device.endAsync(true), ...peers.map((peer) => peer.close())])
     }

@@ -10,7 +10,12 @@ const PREFIXES = {
 } as const
 const KINDS = Object.keys(PREFIXES) as (keyof typeof PREFIXES)[]
 
+/** Matches a name that `/topic/` would turn into a list, into options, or into a name without its outer spaces. */
+const NEEDS_ENCODING = /,|\?(consumer|producer)\.|^\s|\s$/
+
 export function addressOf(destination: Destination): string {
+  if (destination.kind === 'topic' && NEEDS_ENCODING.test(destination.name))
+    return `/exchange/amq.topic/${destination.name.replace(/[%/\s]/g, encodeURIComponent)}`
   if (destination.kind !== 'exchange') return PREFIXES[destination.kind] + destination.name
   const { exchange, name } = destination
   if (exchange === '') return `/amq/queue/${encoded(name)}`
