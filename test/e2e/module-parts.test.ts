@@ -109,6 +109,15 @@ describe('a cluster file with virtual hosts and devices', () => {
     assert.doesNotMatch(await ok('export'), /vhosts/)
   })
 
+  it('keeps the messages of streams and binary arguments of bindings through --prune', async (t) => {
+    const { channelOf, ok } = await start(t, {})
+    await ok('apply file.yaml', 'vhosts: { /: { queues: { log: { type: stream } } } }')
+    await ok('message send Queue:log m')
+    assert.match(await ok('diff file.yaml --prune'), /No differences/)
+    await (await channelOf('guest:guest')).bindQueue('log', 'amq.headers', '', { id: Buffer.of(255, 0) })
+    assert.match(await ok('diff file.yaml --prune', await ok('export')), /No differences/)
+  })
+
   it('can change the password of the user who applies it', async (t) => {
     const { ok, run } = await start(t)
     await ok(
@@ -163,4 +172,8 @@ it('an import from TernMQ fails while queues, sessions or definitions stay behin
   await source.ok('queue purge jobs --yes')
   await source.ok('retained delete state --yes')
   assert.match(await target.ok(command), /has all messages/)
+  for (const { ok } of [source, target])
+    await ok('apply file.yaml', 'vhosts: { shop: { queues: { log: { type: stream } } } }')
+  await source.ok('message send Queue:shop/log m')
+  assert.match((await target.run(command)).error, /not complete.*in queues \(1 on/)
 })

@@ -1,3 +1,4 @@
+import { PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import { JsonOnly, type Row } from '../verb.ts'
 import { type FileAcl, type FileUser, flatRights } from './acl-file.ts'
 import type { BrokerContents } from './broker-contents.ts'
@@ -34,8 +35,12 @@ export function changesOf(
     wanted.users &&
     Object.fromEntries(Object.entries(wanted.users).map(([name, user]) => [name, shownUser(user)]))
   const { rights, defaultRights } = wanted
+  // The topic of a stream goes only with its stream.
+  const prunableTopics = Object.entries(held.created.topics).filter(
+    ([name]) => !name.startsWith(PUBLIC_STREAM_PREFIX),
+  )
   return [
-    ...compared('topic', held.topics, wanted.topics, held.created.topics),
+    ...compared('topic', held.topics, wanted.topics, Object.fromEntries(prunableTopics)),
     ...compared('group', held.groups, wanted.groups, held.created.groups),
     ...compared('user', acl?.users ?? {}, users),
     ...compared('right', flatRights(acl?.rights ?? {}), rights && flatRights(rights)),

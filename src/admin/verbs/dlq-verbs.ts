@@ -7,6 +7,7 @@ import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { allowMissingTopic, type BrokerAddress } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mapConcurrently } from '../cluster/many-requests.ts'
+import { deletion } from '../deletion.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { assertGroupExists } from '../groups/group-progress.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
@@ -169,7 +170,8 @@ const redriveVerb = verb('dlq', 'redrive', {
 })
 
 const deleteVerb: Verb = withVariants(
-  verb('dlq', 'delete', {
+  deletion('dlq', 'delete', {
+    isMissing: ({ code }) => code === 'notFound',
     about: 'delete dead letters: selected ones of a queue, or all of a group',
     options: {
       ...deadLetterOptions,

@@ -31,7 +31,7 @@ import { brokerOptions } from './selection.ts'
 
 const PROBLEMS_SHOWN_MAX = 5
 const MAX_RANGE = { min: 1, max: 200 }
-const NOTHING_TEXT = 'No topic, group, queue or session has messages.'
+const NOTHING_TEXT = 'No topic, group, queue or session that you may see has messages.'
 
 const overviewVerb = verb('cluster', 'overview', {
   about: 'show the totals of all protocols, and the largest and busiest topics, groups, queues and sessions',

@@ -14,7 +14,7 @@ import {
 } from 'yaml'
 import { MqError } from '../../../base/errors.ts'
 import { pushAll } from '../../../base/lists.ts'
-import { decodeUserText, LineIndex, type UserFile } from '../../../base/written/text.ts'
+import { decodeUserText, LineIndex, REPLACEMENT_CHAR, type UserFile } from '../../../base/written/text.ts'
 import { readSimpleBlocks } from './simple-blocks.ts'
 
 /** Maximum nesting depth of a file. Each mapping counts as two levels, and each list as one. */
@@ -54,6 +54,11 @@ export class YamlFile {
     this.#text = decodeUserText(file)
     this.#readsLeft = 100_000 + 10 * this.#text.length
     this.contents = readSimpleBlocks(this.#text) ?? this.#checkedContents()
+  }
+
+  /** Whether a value was decoded wrongly. A replacement character that the file writes as an escape is meant. */
+  isDamaged(value: string): boolean {
+    return value.includes(REPLACEMENT_CHAR) && this.#text.includes(REPLACEMENT_CHAR)
   }
 
   /** The parsed YAML document, including its comments. */

@@ -1,5 +1,6 @@
 import { stringify } from 'yaml'
 import { terminalText } from '../../../base/written/terminal-text.ts'
+import { REPLACEMENT_CHAR } from '../../../base/written/text.ts'
 
 /** Matches strings that never need YAML quotes. The YAML library formats all others. */
 const WORD = /^(?!(true|false|null)$)[a-z_][\w.-]*$/i
@@ -29,6 +30,7 @@ function addLines(lines: string[], parent: object, indent: string): void {
 
 function scalarOf(value: unknown): string {
   if (typeof value !== 'string' || WORD.test(value)) return String(value)
-  if (terminalText(value) !== value) return terminalText(JSON.stringify(value))
+  if (terminalText(value) !== value || value.includes(REPLACEMENT_CHAR))
+    return terminalText(JSON.stringify(value)).replaceAll(REPLACEMENT_CHAR, '\\ufffd')
   return stringify(value, { lineWidth: 0, blockQuote: false }).slice(0, -1)
 }

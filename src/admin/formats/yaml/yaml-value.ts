@@ -2,7 +2,7 @@ import { type Document, isMap, isScalar, isSeq, type Node } from 'yaml'
 import { MqError } from '../../../base/errors.ts'
 import { nearestName } from '../../../base/written/nearest-name.ts'
 import { terminalText } from '../../../base/written/terminal-text.ts'
-import { REPLACEMENT_CHAR, SAVE_AS_UTF8, type UserFile } from '../../../base/written/text.ts'
+import { SAVE_AS_UTF8, type UserFile } from '../../../base/written/text.ts'
 import { type Bounds, booleanOf, integerOf, wordOf } from '../../../base/written/values.ts'
 import { offsetOf, YamlFile } from './yaml-file.ts'
 
@@ -84,7 +84,7 @@ export class YamlValue {
 
   text(): string {
     const text = this.uncheckedText()
-    if (text.includes(REPLACEMENT_CHAR)) throw this.error(`cannot be read: ${SAVE_AS_UTF8}`)
+    if (this.#file.isDamaged(text)) throw this.error(`cannot be read: ${SAVE_AS_UTF8}`)
     return text
   }
 
@@ -142,7 +142,7 @@ export class YamlValue {
       if (pair.value === null) throw this.#file.error(offset, NO_COLON)
       const name = String(key.value)
       const value = this.#child(name, this.#file.resolve(pair.value), offset)
-      if (name.includes(REPLACEMENT_CHAR)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)
+      if (this.#file.isDamaged(name)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)
       if (table.has(name)) onRepeated(name, value.error('is given twice'))
       table.set(name, value)
     }

@@ -3,9 +3,13 @@ import type { Report } from '../../../admin/doctor/report.ts'
 import { countText } from '../../../admin/output/rows.ts'
 import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
+import { unlessRefused } from '../../../admin/reports/reporting-cluster.ts'
 import type { DeadLetterQueue, ModuleTools } from '../../../admin/verb.ts'
-import type { QueueReport } from '../model/types/vhost-reports.ts'
+import { publicStreamTopicOf } from '../../../protocol/catalogue/vhosts.ts'
+import type { DefinitionEntry } from '../model/types/definition-entry.ts'
+import type { QueueReport, VhostPage } from '../model/types/vhost-reports.ts'
 import { amqpCalls } from './calls.ts'
+import { allPages } from './commands/all-pages.ts'
 import { queueProblems } from './queue-problems.ts'
 
 const ROWS_MAX = 10
@@ -22,14 +26,7 @@ export const amqpTools: ModuleTools = {
   problems: async (cluster, broker) => queueProblems(broker.brokerName, await queueReportOf(cluster, broker)),
   checkMaster: checkQueues,
   fileParts: async () => (await import('./cluster-file/vhost-parts.ts')).vhostParts,
-  async uncopiedMessages(cluster, broker) {
-    const { ready = 0, unacked = 0 } = (await queueReportOf(cluster, broker)) ?? {}
-    const reason =
-      'The queues of AMQP, JMS and STOMP are not copied. Let their consumers empty them, or move the whole store with ternmq backup.'
-    return ready + unacked > 0
-      ? [{ name: `in queues (${ready + unacked} on ${broker.brokerName})`, reason }]
-      : []
-  },
+  uncopiedMessages,
   variants: { Queue: async () => (await import('./commands/queue-variants.ts')).queueVariants },
   deadLetterQueues: async (cluster, broker) =>
     (await masterReportOf<{ items: DeadLetterQueue[] }>(cluster, broker, amqpCalls.TERN_COUNT_DEAD_LETTERS))
@@ -53,4 +50,24 @@ async function checkQueues(cluster: Cluster, broker: BrokerAddress, report: Repo
 
 function queueReportOf(cluster: Cluster, broker: BrokerAddress): Promise<QueueReport | undefined> {
   return masterReportOf(cluster, broker, amqpCalls.TERN_REPORT_QUEUES)
+}
+
+async function uncopiedMessages(
+  cluster: Cluster,
+  broker: BrokerAddress,
+): Promise<{ name: string; reason: string }[]> {
+  const { queueCount = 0, ready = 0, unacked = 0 } = (await queueReportOf(cluster, broker)) ?? {}
+  const listing =
+    queueCount > 0 &&
+    allPages<VhostPage<DefinitionEntry>>(cluster, broker.address, amqpCalls.TERN_LIST_DEFINITIONS)
+  // The import reports a refusal when it compares the definitions.
+  const entries = (listing && (await unlessRefused(listing))) || { items: [] }
+  // The messages of the other streams are copied with their topics.
+  const streams = entries.items.filter(
+    ({ fields, name, vhost }) => fields.type === 'stream' && !publicStreamTopicOf(vhost, name),
+  )
+  const count = streams.reduce((sum, { messages = 0 }) => sum + messages, ready + unacked)
+  const reason =
+    'The queues of AMQP, JMS and STOMP are not copied, nor streams that have no topic. Let their consumers finish, or move the whole store with ternmq backup.'
+  return count > 0 ? [{ name: `in queues (${count} on ${broker.brokerName})`, reason }] : []
 }
