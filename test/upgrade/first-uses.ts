@@ -10,6 +10,7 @@ import { ConsumerGroupHeartbeat } from '#ternmq/modules/kafka/gateway/consumer-g
 import { OffsetCommit } from '#ternmq/modules/kafka/gateway/groups/offset-commit.ts'
 import { ShareGroupHeartbeat } from '#ternmq/modules/kafka/gateway/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { environmentName } from '#ternmq/server/config/config.ts'
 import { GUARDED, ROOT } from '../e2e/guarded.ts'
 import { dial } from '../gateways/drivers/driver.ts'
 import { stomp } from '../gateways/drivers/stomp.ts'
@@ -154,7 +155,8 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
   'local-topics': (broker) =>
     new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'remote.storage.enable=false'),
   'unified-rights': async (broker) => {
-    await broker.restart({ settings: GUARDED })
+    const variables = Object.entries(GUARDED).map(([name, value]) => [environmentName(name), value])
+    await broker.restart({ environment: Object.fromEntries(variables) })
     const cli = new TestCli(broker)
     cli.credentials = ROOT
     await cli.json('acl', 'grant', 'Role:shop', 'Queue:jobs', 'Pub')
