@@ -22,12 +22,12 @@ export const coreNouns: Readonly<Record<string, string>> = {
 export const coreShortcuts: Readonly<Record<string, string>> = {
   audit: 'check numbered messages for loss',
   doctor: 'check a cluster, and show problems and what to do about them',
-  tail: 'print messages of a topic as they arrive, without a group',
+  tail: 'print the messages of a topic, queue or MQTT filter as they arrive, and consume none',
   status: 'show the overview of all protocols: rates, backlogs, disks and problems',
   top: 'show rates of brokers and their busiest topics and queues until q or Ctrl+C',
-  export: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
+  export: 'write topics, groups, users, permissions, virtual hosts and devices as YAML, without secrets',
   diff: 'show what applying a file would change',
-  apply: 'change the topics, groups, users and permissions of brokers to those of a file',
+  apply: 'change topics, groups, users, permissions, virtual hosts and devices to those of a file',
   bench: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
 }
 
