@@ -185,7 +185,10 @@ export interface ModuleTools {
 export interface ModuleParts<Key extends string = string> {
   readonly keys: readonly Key[]
   /** Returns the parts that have entries. @throws ClientError */
-  fetch(context: ClusterContext, choice: BrokerChoice): Promise<Partial<Record<Key, object>>>
+  fetch(
+    context: ClusterContext,
+    choice: BrokerChoice & { readonly skipUsers?: boolean },
+  ): Promise<Partial<Record<Key, object>>>
   /**
    * Returns the changes in the order in which they must be made. Called only if the file has one of the parts.
    * @throws MqError invalidParameter with the position in the file

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
+import { eventually } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
@@ -116,6 +117,23 @@ describe('a cluster file with virtual hosts and devices', () => {
     assert.match(await ok('diff file.yaml --prune'), /No differences/)
     await (await channelOf('guest:guest')).bindQueue('log', 'amq.headers', '', { id: Buffer.of(255, 0) })
     assert.match(await ok('diff file.yaml --prune', await ok('export')), /No differences/)
+  })
+
+  it('spares what the broker has created, and counts the delayed messages that --prune deletes', async (t) => {
+    const [{ channelOf, ok, system }, target] = [await start(t, {}), await start(t, {})]
+    const channel = await channelOf('guest:guest')
+    const consumer = 'Consumer.A.VirtualTopic.X'
+    for (const queue of ['ActiveMQ.DLQ', 'jms.durable.a', consumer]) await channel.assertQueue(queue)
+    await channel.bindQueue(consumer, 'amq.topic', 'VirtualTopic.X')
+    const file = `vhosts: { /: { queues: { ${consumer}: {} } } }`
+    assert.match(await ok('diff file.yaml --prune', file), /No differences/)
+    await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } })
+    channel.publish('later', '', Buffer.from('x'), { headers: { 'x-delay': 3_600_000 } })
+    await channel.waitForConfirms()
+    await eventually(async () =>
+      assert.match(await ok('diff file.yaml --prune'), /1 message of exchange later/),
+    )
+    assert.match((await target.run(`import ${system.namesrv}`)).error, /not complete.*in queues \(1 on/)
   })
 
   it('can change the password of the user who applies it', async (t) => {

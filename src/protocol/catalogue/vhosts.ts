@@ -1,5 +1,4 @@
 import { readInteger } from '../json/json-fields.ts'
-import { isLongTopic, PUBLIC_STREAM_PREFIX } from '../model/names.ts'
 import { CLUSTER } from './cluster.ts'
 import { DISPUTES, disputeKey } from './disputes.ts'
 import type { EntryKind } from './entry.ts'
@@ -71,9 +70,3 @@ export function groupOfVhost(copy: Pick<EntryLog, 'get'>, name: string): string 
 }
 
 export const DEFAULT_VHOST_DISPUTE = disputeKey(VHOSTS.name, DEFAULT_VHOST)
-
-/** Returns the topic in which other protocols see a stream. Undefined if they do not. */
-export function publicStreamTopicOf(vhost: string, stream: string): string | undefined {
-  const name = PUBLIC_STREAM_PREFIX + stream.replaceAll('.', '%')
-  return vhost === DEFAULT_VHOST && /^[\w.-]+$/.test(stream) && !isLongTopic(name) ? name : undefined
-}

@@ -5,11 +5,11 @@ import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
 import { unlessRefused } from '../../../admin/reports/reporting-cluster.ts'
 import type { DeadLetterQueue, ModuleTools } from '../../../admin/verb.ts'
-import { publicStreamTopicOf } from '../../../protocol/catalogue/vhosts.ts'
 import type { DefinitionEntry } from '../model/types/definition-entry.ts'
 import type { QueueReport, VhostPage } from '../model/types/vhost-reports.ts'
 import { amqpCalls } from './calls.ts'
 import { allPages } from './commands/all-pages.ts'
+import { delayedCountsAt } from './delayed-counts.ts'
 import { queueProblems } from './queue-problems.ts'
 
 const ROWS_MAX = 10
@@ -62,12 +62,12 @@ async function uncopiedMessages(
     allPages<VhostPage<DefinitionEntry>>(cluster, broker.address, amqpCalls.TERN_LIST_DEFINITIONS)
   // The import reports a refusal when it compares the definitions.
   const entries = (listing && (await unlessRefused(listing))) || { items: [] }
-  // The messages of the other streams are copied with their topics.
-  const streams = entries.items.filter(
-    ({ fields, name, vhost }) => fields.type === 'stream' && !publicStreamTopicOf(vhost, name),
+  const streams = entries.items.flatMap(({ hasPrivateTopic, messages = 0 }) =>
+    hasPrivateTopic ? messages : [],
   )
-  const count = streams.reduce((sum, { messages = 0 }) => sum + messages, ready + unacked)
+  const delayed = (await delayedCountsAt(cluster, broker.address)).map(({ pending }) => pending)
+  const count = [...streams, ...delayed].reduce((sum, each) => sum + each, ready + unacked)
   const reason =
-    'The queues of AMQP, JMS and STOMP are not copied, nor streams that have no topic. Let their consumers finish, or move the whole store with ternmq backup.'
+    'The queues of AMQP, JMS and STOMP are not copied, nor their delayed messages, nor streams that have no topic. Let their consumers finish, or move the whole store with ternmq backup.'
   return count > 0 ? [{ name: `in queues (${count} on ${broker.brokerName})`, reason }] : []
 }

@@ -36,7 +36,7 @@ export const deviceParts: ModuleParts<'devices' | 'deviceRules'> = {
   keys: ['devices', 'deviceRules'],
 
   async fetch(context, choice) {
-    const [broker] = await mqttMasters(context, choice)
+    const [broker] = choice.skipUsers ? [] : await mqttMasters(context, choice)
     const { rules = [], users = [] } = (broker && (await fetchIfUsed(context, broker))) ?? {}
     const lines = [...groupedBy(rules, ({ clients }) => clients)].map(([clients, own]) => [
       clients,

@@ -4,15 +4,21 @@ import type { ModuleChange } from '../../../../admin/cluster-file/change.ts'
 import type { ClusterContext, ModuleParts, VerbContext } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { pushAll } from '../../../../base/lists.ts'
+import { RECOVERED_PREFIX } from '../../../../broker/queues/engine-run.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
+import type { DelayCount } from '../../../../protocol/body/pending-messages.ts'
 import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
+import { virtualTopicOf } from '../../model/jms-message/destination.ts'
+import { DEFAULT_DEAD_LETTER_QUEUE } from '../../model/rules/jms-rules.ts'
 import { type DefinitionEntry, ENTRY_KINDS } from '../../model/types/definition-entry.ts'
+import { TOPIC_EXCHANGE } from '../../model/types/definitions.ts'
 import { isEqual, type Table } from '../../model/types/table.ts'
-import type { QueueReport, VhostPage } from '../../model/types/vhost-reports.ts'
+import { DEFAULT_EXCHANGE, type QueueReport, type VhostPage } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
 import { allPages } from '../commands/all-pages.ts'
 import { hostsAddress, hostsEntry } from '../commands/vhost-calls.ts'
 import { vhostMasterOf } from '../commands/vhost-location.ts'
+import { delayedCountsAt } from '../delayed-counts.ts'
 import { completed, type FileEntry, filePartsOf, keyOf, readEntries } from './file-entries.ts'
 
 type DefinitionsPage = VhostPage<DefinitionEntry> & {
@@ -32,7 +38,8 @@ export const vhostParts: ModuleParts<'vhosts' | 'userTags'> = {
     const context = { cluster, dialects, warn: () => undefined }
     const address = await hostsEntry(context, choice)
     try {
-      return filePartsOf([...(await fetchEntries(context, address, choice)).values()])
+      const entries = [...(await fetchEntries(context, address, choice)).values()]
+      return filePartsOf(entries.filter(({ kind }) => !(choice.skipUsers && USER_KINDS.includes(kind))))
     } catch (error) {
       const isOld = isUnsupportedRequest(error)
       if (!isOld && !(error instanceof MqError && error.kind === 'noPermission')) throw error
@@ -57,11 +64,17 @@ export const vhostParts: ModuleParts<'vhosts' | 'userTags'> = {
       const isEmptyTags = !before && given.kind === 'tags' && isEqual(now.tags, [])
       return isEqual(before, now) || isEmptyTags ? [] : [{ ...given, before, now }]
     })
+    const named = vhosts.table()
     // The caller keeps its own rights, and `/` cannot be deleted.
-    const isPruned = ({ kind, name, vhost }: HeldEntry): boolean =>
-      (kind === 'tags' ? userTags : vhosts).given !== undefined &&
-      !(kind === 'vhost' && vhost === DEFAULT_VHOST) &&
-      !(USER_KINDS.includes(kind) && name === context.user)
+    const isPruned = (entry: HeldEntry): boolean => {
+      const { kind, name, vhost } = entry
+      const staysHost = vhost === DEFAULT_VHOST || named.has(vhost)
+      if (staysHost && (kind === 'vhost' || isAutomatic(entry))) return false
+      return (
+        (kind === 'tags' ? userTags : vhosts).given !== undefined &&
+        !(USER_KINDS.includes(kind) && name === context.user)
+      )
+    }
     const deletions = [...held].flatMap(([key, entry]) =>
       input.prune && !wanted.has(key) && isPruned(entry)
         ? [{ ...entry, before: entry.fields, now: undefined }]
@@ -89,8 +102,11 @@ async function fetchEntries(
       address,
       amqpCalls.TERN_LIST_DEFINITIONS,
     )
-    for (const item of items)
-      entries.set(keyOf(item), { ...item, fields: completed(item.kind, item.fields), brokerName })
+    const delayed = await delayedCountsAt(cluster, address)
+    for (const item of items) {
+      const messages = item.messages ?? delayed.find((each) => isDelayedBy(each, item))?.pending ?? 0
+      entries.set(keyOf(item), { ...item, fields: completed(item.kind, item.fields), brokerName, messages })
+    }
     if (address === first && choice.broker === undefined)
       pushAll(
         addresses,
@@ -108,6 +124,21 @@ async function hasQueues({ cluster }: ClusterContext, address: string): Promise<
     if (isUnsupportedRequest(error)) return false
     throw error
   }
+}
+
+/** Scheduled messages wait at the default exchange, and so go with their virtual host. */
+function isDelayedBy({ exchange, vhost }: DelayCount, entry: DefinitionEntry): boolean {
+  const name = entry.kind === 'vhost' ? DEFAULT_EXCHANGE : entry.kind === 'exchange' && entry.name
+  return vhost === entry.vhost && exchange === name
+}
+
+/** Whether the broker has created a queue or binding for its clients, such as that of a JMS subscription. */
+function isAutomatic({ fields, kind, name }: DefinitionEntry): boolean {
+  const isBinding = kind === 'binding' && fields.destination_type === 'queue'
+  if (!isBinding && kind !== 'queue') return false
+  const queue = isBinding ? String(fields.destination) : name
+  if (isBinding && fields.source === TOPIC_EXCHANGE && virtualTopicOf(queue)) return true
+  return queue.startsWith('jms.') || queue.startsWith(RECOVERED_PREFIX) || queue === DEFAULT_DEAD_LETTER_QUEUE
 }
 
 function checkedFields({ entry, fields, kind }: FileEntry, before: Table | undefined): Table {

@@ -29,7 +29,8 @@ export function topicKeyIn(address: string): string | undefined {
 export function resolveReplyAddress(message: QueueMessage): void {
   const key =
     message.exchange === '' || message.exchange === TOPIC_EXCHANGE ? topicKeyIn(message.key) : undefined
-  if (key === undefined) return
+  // The keys in CC and BCC of the default exchange are queues, which `amq.topic` would not reach.
+  if (key === undefined || (message.exchange === '' && message.moreKeys.length > 0)) return
   message.exchange = TOPIC_EXCHANGE
   message.key = key
 }

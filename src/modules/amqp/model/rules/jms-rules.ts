@@ -5,7 +5,7 @@ import type { Declaration } from './queue-arguments.ts'
 export const DEAD_LETTER_QUEUE_ARGUMENT = 'x-jms-dead-letter-queue'
 
 /** The default dead-letter queue, named as in ActiveMQ Classic. */
-const DEFAULT_DEAD_LETTER_QUEUE = 'ActiveMQ.DLQ'
+export const DEFAULT_DEAD_LETTER_QUEUE = 'ActiveMQ.DLQ'
 
 /** The default redelivery limit for JMS consumers: ten deliveries in total, as in Artemis. */
 export const JMS_RETURNS_MAX = 9

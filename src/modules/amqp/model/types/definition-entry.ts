@@ -26,4 +26,6 @@ export interface DefinitionEntry {
   readonly fields: Table
   /** How many messages a queue has. */
   readonly messages?: number
+  /** Whether a queue is a stream whose messages no other protocol can read. */
+  readonly hasPrivateTopic?: boolean
 }

@@ -1,10 +1,15 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import { publicStreamTopicOf } from '../../../../protocol/catalogue/vhosts.ts'
-import { isVhostTopic, VHOST_TOPIC_PREFIX } from '../../../../protocol/model/names.ts'
+import {
+  isLongTopic,
+  isVhostTopic,
+  PUBLIC_STREAM_PREFIX,
+  VHOST_TOPIC_PREFIX,
+} from '../../../../protocol/model/names.ts'
 import { Permission } from '../../../../protocol/model/permission.ts'
 import { RETENTION_MS } from '../../../../protocol/model/reserve-time.ts'
+import { DEFAULT_VHOST } from '../../../amqp/model/types/definitions.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 
 export const DUE_TOPIC_PREFIX = `${VHOST_TOPIC_PREFIX}due_`
@@ -21,7 +26,9 @@ export const UNLIMITED_RETENTION: RetentionLimits = { ms: -1, bytes: -1 }
 
 /** Returns a stream's topic name. Only in the default virtual host can other protocols' clients see that topic. */
 export function streamTopicOf(host: string, stream: string): string {
-  return publicStreamTopicOf(host, stream) ?? privateStreamTopicOf(host, stream)
+  const name = PUBLIC_STREAM_PREFIX + stream.replaceAll('.', '%')
+  const isPublic = host === DEFAULT_VHOST && /^[\w.-]+$/.test(stream) && !isLongTopic(name)
+  return isPublic ? name : privateStreamTopicOf(host, stream)
 }
 
 export function privateStreamTopicOf(host: string, stream: string): string {

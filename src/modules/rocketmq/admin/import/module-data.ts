@@ -27,7 +27,7 @@ async function reportDefinitions(
   const atSource = { cluster: source.servers, dialects, warn: context.warn }
   for (const parts of await modulePartsOf(context))
     try {
-      const held = await parts.fetch(atSource, { broker: source.address })
+      const held = await parts.fetch(atSource, { broker: source.address, skipUsers: options.skipUsers })
       const copied =
         Object.keys(held).length > 0 ? await parts.fetch(context, { cluster: options.cluster }) : {}
       for (const name of missingPaths(held, copied, '')) skip(name, DEFINITION_REASON)

@@ -144,7 +144,8 @@ function* entriesOf(host: VirtualHost): Iterable<DefinitionEntry> {
     if (!definition.isDurable || queues.ownerOf(queue) || isBuiltIn(queue.name)) continue
     listed.queue.add(queue.name)
     const { ready, unacked } = amountsOf(queues.statusOf(queue))
-    yield { ...entry('queue', queue.name, queueJson(definition)), messages: ready + unacked }
+    const hasPrivateTopic = queues.privateTopicOf(queue) !== undefined
+    yield { ...entry('queue', queue.name, queueJson(definition)), messages: ready + unacked, hasPrivateTopic }
   }
   for (const binding of bindings.all())
     if (listed.exchange.has(binding.source) && listed[binding.kind].has(binding.destination))
