@@ -81,12 +81,27 @@ async function members({ cli, client }) {
   await consumer.close()
 }
 
+/** The tools for all protocols see the backlog of one group, and the dead letter of the other. */
+async function overview({ cli, isTernmq }) {
+  const rows = await cli.value('cluster', 'overview', '--max', '100')
+  assert.equal(rows.find(({ name }) => name === away)?.backlog, 7)
+  assert.ok((await cli.value('status')).backlog >= 7)
+  assert.equal((await cli.value('dlq', 'summary')).find(({ group }) => group === here)?.deadLetters, 1)
+  const found = await cli.value('cluster', 'search', topic)
+  // RocketMQ can neither search its topics nor purge one
+  if (!isTernmq) return assert.ok(await cli.fail('dlq', 'delete', here, '--yes'))
+  assert.ok(found.some(({ kind, name }) => kind === 'topic' && name === topic))
+  assert.equal((await cli.value('dlq', 'delete', here, '--yes')).messages, 1)
+  assert.deepEqual(await cli.value('dlq', 'list', here), [])
+}
+
 const checks = {
   async reports({ cli, client, consume, isTernmq, newTopic, send }) {
     await newTopic(topic)
     await backlog({ cli, consume, send })
     await reset({ cli })
     await members({ cli, client })
+    await overview({ cli, isTernmq })
     const [broker] = await cli.value('broker', 'summary')
     assert.deepEqual(pick(broker, 'product', 'role', 'isUp'), [
       isTernmq ? 'TernMQ' : 'RocketMQ',

@@ -702,7 +702,7 @@ const checks = {
       body: Buffer.from('lost'),
       propertiesBytes: Buffer.from('UNIQ_KEY\u0001cli-restored\u0002'),
     })
-    cli.setAside = [{ message: decodeMessage(record, 0), restored: () => undefined }]
+    cli.setAside = [{ message: decodeMessage(record, 0), markRestored: () => undefined }]
     const counts = async () => {
       const [{ restored, skipped, failed }] = await cli.value('store', 'restore', '/store', '--send')
       return [restored, skipped, failed]
