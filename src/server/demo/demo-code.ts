@@ -20,6 +20,8 @@ type Addresses = ShopAddresses & Readonly<Record<'namesrv' | 'dashboard', string
 
 /** Runs a temporary broker and the shop's clients, and then ends this process. */
 export async function runDemo({ minutes, signal, write }: Demo): Promise<void> {
+  // On Node.js 24, the client libraries cause warnings that the user can do nothing about.
+  process.removeAllListeners('warning')
   // The broker has its own process group, so that Ctrl+C does not stop it under the clients. It ends with its parent.
   const broker = spawn(process.execPath, [...relaunchArguments(), ...BROKER_WORDS], {
     stdio: ['ignore', 'pipe', 'pipe'],

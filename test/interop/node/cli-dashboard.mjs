@@ -123,7 +123,7 @@ async function findMember({ cli, visitor }) {
     .waitFor()
   await visitor.screenshot('group')
   await visitor.click('Members')
-  await visitor.rows('Members', new RegExp(`${TOPIC}: \\*.*JAVA`)).waitFor()
+  await visitor.rows('Members', new RegExp(`${TOPIC}: \\*.*Java`)).waitFor()
   await visitor.screenshot('members')
 }
 

@@ -284,7 +284,9 @@ describe('the rights to requests', () => {
       'TERN_TAIL_FILTER',
       'TERN_PUBLISH_TO_SESSIONS',
       // test/e2e/amqp/queue-verbs.test.ts proves that each of their handlers checks the virtual host
-      ...Object.keys(amqpCalls).filter((name) => name !== 'TERN_REPORT_QUEUES'),
+      ...Object.keys(amqpCalls).filter(
+        (name) => name !== 'TERN_REPORT_QUEUES' && !name.includes('DEFINITION'),
+      ),
     ]
     for (const [name, code] of Object.entries(ALL_CODES)) {
       for (const [user, names] of Object.entries(allowed))
