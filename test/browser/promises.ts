@@ -320,7 +320,7 @@ export const promises: Checks = {
     await visitor.logIn(scene)
     await visitor.click('Use dark colours', visitor.page.getByRole('banner'))
     await visitor.click('中文', visitor.page.getByRole('banner'))
-    await visitor.panel('堆积最多的消费组').getByText('无成员').first().waitFor()
+    await visitor.panel('堆积排行').getByText('无成员').first().waitFor()
     await visitor.page.reload()
     await visitor.panel('问题').getByText('消费组 billing 没有在线成员').waitFor()
     assert.equal(await visitor.page.getAttribute('html', 'data-mantine-color-scheme'), 'dark')
