@@ -9,7 +9,7 @@ COPY --chown=node:node . /home/node/ternmq
 WORKDIR /home/node/ternmq
 USER node
 # a clone has the sources, and the installed package has the program
-RUN if [ -d src ]; then npm ci --ignore-scripts --no-audit --no-fund && npm run build; fi
+RUN if [ -f src/tsconfig.json ]; then npm ci --ignore-scripts --no-audit --no-fund && npm run build; fi
 RUN npm pkg delete scripts devDependencies peerDependencies peerDependenciesMeta \
  && npm install --ignore-scripts --no-audit --no-fund \
  && mkdir -p ../image/dist \
