@@ -36,6 +36,7 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
   ],
   'only a supervisor has them': ['ternmq/machine.json', 'removed/'],
   'these replicas are in no catalogue': ['config/catalogue.json', 'config/kafkaUsedTopics.json'],
+  'these replicas have no identity provider': ['ternmq/issuer-keys.json'],
   'no log of these replicas is from RocketMQ': ['ternmq/foreign-batches'],
   'only RocketMQ writes it': ['config/timercheck'],
   'the log is in its default folder': ['ternmq/log-folders'],
