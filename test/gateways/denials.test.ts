@@ -221,6 +221,19 @@ describe('an explicit Deny follows the message', () => {
       assert.deepEqual(got.ann, ['news', 'news'])
     })
 
+  it('also if its tag is too long for a routing key', async (t) => {
+    const site = await Site.start(t)
+    await site.run('topic create payroll --queues 1')
+    await site.run('acl grant User:ann Topic:payroll Sub')
+    await site.run('acl grant User:ann Mqtt:payroll/board/# Sub --decision Deny')
+    const texts: string[] = []
+    await READERS['AMQP queue']?.(site, 'ann', false, (text) => texts.push(text))
+    for (const word of ['board', 'staff'])
+      await site.run(`message send payroll ${word} --tag ${word}.${'x'.repeat(255)}`)
+    await until(() => texts.length > 0)
+    assert.deepEqual(texts, ['staff'])
+  })
+
   it('and leaves it in the queue for other users, also as a dead letter', async (t) => {
     const site = await Site.start(t)
     await site.run('topic create payroll --queues 1')

@@ -3,6 +3,7 @@ import { hasDeny, type Policies } from '../../../../auth/policy.ts'
 import { GUEST } from '../../../../auth/vhost-accounts.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { NOTHING } from '../../../../broker/queues/model/receiver.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { earlierRoutesOf, MOVED_HEADER } from '../formats/jms-deaths.ts'
 import { DEFAULT_VHOST, TOPIC_EXCHANGE } from '../types/definitions.ts'
 import { isList, isTable } from '../types/table.ts'
@@ -10,6 +11,8 @@ import type { DenialTest } from '../types/vhost-extension.ts'
 import type { VhostParts } from '../vhost-state.ts'
 
 export type MessageTest = (message: QueueMessage) => boolean
+
+type OriginTest = (exchange: unknown, key: unknown) => boolean
 
 /** Keeps messages from a user who may read their queue, but has a Deny for the exchange or topic that they came from. */
 export class ReadFilter {
@@ -39,7 +42,7 @@ export class ReadFilter {
       return this.#test
     const deniesExchanges =
       policies !== undefined && hasDeny(policies, 'Exchange', ['Sub'], login.caller.source.ip)
-    const isDenied = (name: unknown, key: unknown): boolean =>
+    const isDenied: OriginTest = (name, key) =>
       (name === TOPIC_EXCHANGE && deniesKey?.(String(key)) === true) ||
       (deniesExchanges &&
         name !== '' &&
@@ -51,12 +54,17 @@ export class ReadFilter {
     return this.#test
   }
 
-  /** A dead letter or a moved message has another exchange and key, and its earlier ones in a header. */
-  #hasOrigin(message: QueueMessage, matches: (exchange: unknown, key: unknown) => boolean): boolean {
+  /**
+   * A dead letter or a moved message has another exchange and key, and its earlier ones in a header. A record whose tag
+   * does not fit into a key has only its topic there, and the tag in a header.
+   */
+  #hasOrigin(message: QueueMessage, isDenied: OriginTest): boolean {
+    const headers = this.#parts.formats.of(message.format).headersOf(message)
+    const { 'x-death': deaths, [MOVED_HEADER]: moves, [PropertyName.TAGS]: tag } = headers
+    const matches: OriginTest = (exchange, key) =>
+      isDenied(exchange, key) ||
+      (typeof tag === 'string' && !String(key).includes('.') && isDenied(exchange, `${String(key)}.${tag}`))
     if ([message.key, ...message.moreKeys].some((key) => matches(message.exchange, key))) return true
-    const { 'x-death': deaths, [MOVED_HEADER]: moves } = this.#parts.formats
-      .of(message.format)
-      .headersOf(message)
     if (earlierRoutesOf(moves).some(([exchange, key]) => matches(exchange, key))) return true
     return (
       isList(deaths) &&
