@@ -61,14 +61,14 @@ describe('protocol and language of clients', () => {
     await until(() => system.broker?.clients.consumerGroup('g') !== undefined)
     for (const number of [1, 2]) join(system.broker, number)
     const { out } = await cli.run('group', 'clients', 'g')
-    assert.match(out, /OTHER +\d+ +remoting\n.*node-1 +127.0.0.1:1 +NODE_JS +1.0.4 +grpc\n/)
+    assert.match(out, /:\d+ +\d+ +remoting\n.*node-1 +127.0.0.1:1 +Node\.js +1.0.4 +grpc\n/)
     const [first] = await cli.json<unknown[]>('group', 'producers', 'orders')
     assert.deepEqual(first, {
       ...{ broker: 'broker-a', group: 'orders', clientId: 'node-1', clientAddr: '127.0.0.1:1' },
       ...{ language: 'NODE_JS', version: BROKER_VERSION, versionText: '1.0.4', protocol: 'grpc' },
     })
-    assert.match((await cli.run('group', 'producers')).out, /orders +node-2 .* NODE_JS +1.0.4 +grpc\n/)
-    const counts = '2 NODE_JS (grpc), 1 OTHER (remoting)'
+    assert.match((await cli.run('group', 'producers')).out, /orders +node-2 .* Node\.js +1.0.4 +grpc\n/)
+    const counts = '2 grpc (Node.js), 1 remoting'
     assert.deepEqual(await findings(/^clients of/), [`ok: ${counts}`])
     assert.ok(
       (await cli.run('top', '--interval-seconds', '1', '--times', '1')).out.includes(`clients: ${counts}`),

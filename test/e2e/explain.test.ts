@@ -169,7 +169,7 @@ describe('message explain', () => {
     await reaches('other', 2, 'consumed')
     const rescued = await reaches('billing', 2, 'unknown')
     assert.match(rescued.finding, /copied it to wide/)
-    assert.match(await follow(cli, rescued), /noMembers/)
+    assert.match(await follow(cli, rescued), /no consumers/)
   })
 
   it('finds groups that are absent, disabled, reset over it, or rescued', async (t) => {

@@ -1,10 +1,12 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
+import type { NameKind } from '../../protocol/model/dialect.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import type { NameTranslator } from '../dialects/name-translator.ts'
 import type { VerbContext } from '../verb.ts'
 import { fetchAcl } from './acl-file.ts'
-import { fetchBrokerContents } from './broker-contents.ts'
-import { type ByName, entryOf } from './file-entries.ts'
+import { fetchBrokerContents, type TopicsAndGroups } from './broker-contents.ts'
+import { type ByName, entryOf, sortedTable } from './file-entries.ts'
 import { fetchModuleParts, missingPaths } from './module-parts.ts'
 
 /** The content of a cluster file: entries by section and name. */
@@ -13,6 +15,30 @@ type ExportedParts = ByName<ByName<object>>
 /** @throws ClientError */
 export async function exportedParts(cluster: Cluster, address: string): Promise<ExportedParts> {
   return { ...(await fetchBrokerContents(cluster, address)).created, ...(await fetchAcl(cluster, address)) }
+}
+
+/** Returns the parts with the names that users know in place of stored aliases. `apply` reads both forms. */
+export async function withShownNames(spelling: NameTranslator, parts: ExportedParts): Promise<ExportedParts> {
+  const { topics = {}, groups = {} } = parts as Partial<TopicsAndGroups>
+  await spelling.loadFor('topic', Object.keys(topics))
+  await spelling.loadFor('group', Object.keys(groups))
+  const renamed = <Entry>(
+    kind: NameKind,
+    entries: ByName<Entry>,
+    shown = (entry: Entry): Entry => entry,
+  ): ByName<Entry> =>
+    sortedTable(
+      Object.entries(entries).map(([name, entry]) => [spelling.shownName(kind, name), shown(entry)]),
+    )
+  return {
+    ...parts,
+    topics: renamed('topic', topics),
+    groups: renamed('group', groups, (group) => ({
+      ...group,
+      unreadable: group.unreadable.map((topic) => spelling.shownName('topic', topic)),
+      modes: renamed('topic', group.modes),
+    })),
+  }
 }
 
 /** Describes in a sentence how a broker's contents differ from the exported ones. Undefined if they are equal. */

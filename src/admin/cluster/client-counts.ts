@@ -1,4 +1,5 @@
 import { CLIENTS_INFO } from '../../protocol/body/cluster-info.ts'
+import { languageText } from '../output/displayed.ts'
 
 /** The number of a broker's clients that have the same protocol and language. */
 export interface ClientCount {
@@ -18,9 +19,12 @@ export function clientCountsOf(info: ReadonlyMap<string, string>): ClientCount[]
     .toSorted((one, other) => other.count - one.count)
 }
 
-/** Formats client counts as `2 GO (grpc), 1 JAVA (remoting)`. Empty if there are no clients. */
+/** Formats client counts as `2 grpc (Go), 1 kafka`. Empty if there are no clients. */
 export function clientCountsText(info: ReadonlyMap<string, string>): string {
   return clientCountsOf(info)
-    .map(({ count, language, protocol }) => `${count} ${language} (${protocol})`)
+    .map(({ count, language, protocol }) => {
+      const text = languageText(language)
+      return `${count} ${protocol}${text && ` (${text})`}`
+    })
     .join(', ')
 }

@@ -1,12 +1,14 @@
 import { MqError } from '../../base/errors.ts'
 import { shellWord } from '../../base/written/shell-word.ts'
 import type { Dialect, NameKind } from '../../protocol/model/dialect.ts'
-import { DLQ_TOPIC_PREFIX, dlqTopicOf, isDlqTopic } from '../../protocol/model/names.ts'
+import { DLQ_TOPIC_PREFIX, RETRY_TOPIC_PREFIX } from '../../protocol/model/names.ts'
 import type { OptionTable } from '../option.ts'
 import { resourceOf } from '../resource-name.ts'
 import type { Dialects } from './dialects.ts'
 
 const KINDS_BY_FORM: Readonly<Record<string, NameKind>> = { '<topic>': 'topic', '<group>': 'group' }
+
+const GROUP_TOPIC_PREFIXES = [DLQ_TOPIC_PREFIX, RETRY_TOPIC_PREFIX]
 
 /** Matches a word in a sentence that could be a stored topic or group name. */
 export const STORED_NAME = /[\w%|-]+/g
@@ -148,13 +150,16 @@ function nameIn(dialects: readonly Dialect[], kind: NameKind, alias: string): st
   return undefined
 }
 
-/** Translates a name. A dead-letter topic is named after its group, so the group part is translated. */
+/** Translates a name. A dead-letter or retry topic is named after its group, so the group part is translated. */
 function translateName(
   translate: ((kind: NameKind, name: string) => string | undefined) | undefined,
   kind: NameKind,
   name: string,
 ): string | undefined {
-  if (kind === 'group' || !isDlqTopic(name)) return translate?.(kind, name)
-  const group = translate?.('group', name.slice(DLQ_TOPIC_PREFIX.length))
-  return group && dlqTopicOf(group)
+  const prefix = kind === 'topic' && GROUP_TOPIC_PREFIXES.find((each) => name.startsWith(each))
+  if (!prefix) return translate?.(kind, name)
+  // In a retry topic, a plus sign separates a group from a topic.
+  if (prefix === RETRY_TOPIC_PREFIX && name.includes('+')) return undefined
+  const group = translate?.('group', name.slice(prefix.length))
+  return group && prefix + group
 }

@@ -81,14 +81,19 @@ const clients = verb('group', 'clients', {
   positional: ['group'],
   mqadmin: { name: 'consumerConnection', flags: { 'g,consumerGroup': 'group', 'b,brokerAddr': 'broker' } },
   api: { changes: false, rows: 'ConsumerConnection' },
-  async run({ cluster }, input) {
+  async run({ cluster, spelling }, input) {
     const ofBrokers = await consumersOf(cluster, input.group, input)
     const withClients = ofBrokers.filter(({ connections }) => connections.length > 0)
     const divided = withClients.find(({ contradictions }) => contradictions)
     if (divided) return conflictingMembersOutput(divided)
     const [first] = withClients
-    const topics = withClients.flatMap(({ subscriptionTable }) =>
-      [...subscriptionTable.values()].map(({ topic, subString }) => `${topic}(${subString})`),
+    const subscriptions = withClients.flatMap(({ subscriptionTable }) => [...subscriptionTable.values()])
+    await spelling.loadFor(
+      'topic',
+      subscriptions.map(({ topic }) => topic),
+    )
+    const topics = subscriptions.map(
+      ({ topic, subString }) => `${spelling.shownName('topic', topic)}(${subString})`,
     )
     // Deduplicate by client id, because most clients are connected to all brokers.
     const rows = new Map<string, ClientRow>()
