@@ -422,9 +422,10 @@ describe('a reply through the default exchange', () => {
     const device = await site.mqtt('root')
     const got: string[] = []
     await device.on('message', (_, body) => got.push(String(body))).subscribeAsync('door/#', { qos: 1 })
-    const reply = async (user: string): Promise<void> => {
+    const address = 'amq.topic/door.answer'
+    const reply = async (user: string, key = address, options = {}): Promise<void> => {
       const channel = await site.amqp(user)
-      channel.sendToQueue('amq.topic/door.answer', Buffer.from(user))
+      channel.sendToQueue(key, Buffer.from(user), options)
       await channel.waitForConfirms()
     }
     for (const [user, resources] of [
@@ -436,6 +437,10 @@ describe('a reply through the default exchange', () => {
     }
     await site.run('acl grant User:ann Mqtt:door/# Pub --decision Deny')
     for (const user of ['queues', 'ann']) await assert.rejects(reply(user), /channel closed/)
+    for (const user of ['queues', 'topics', 'ann']) {
+      await assert.rejects(reply(user, address, { CC: 'audit' }), /channel closed/)
+      await assert.rejects(reply(user, 'audit', { BCC: address }), /channel closed/)
+    }
     await reply('topics')
     await until(() => got.length > 0)
     assert.deepEqual(got, ['topics'])

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import { Client as StompClient } from '@stomp/stompjs'
+import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
 import { connectAsync, type IPublishPacket } from 'mqtt'
 import rhea from 'rhea'
@@ -239,4 +240,54 @@ describe('names between protocols', () => {
       [[key, 'on', true]],
     )
   })
+})
+
+describe('a reply with CC or BCC', () => {
+  for (const isTransaction of [false, true])
+    it(`reaches the device, and each queue once; in a transaction: ${isTransaction}`, async (t) => {
+      const site = await amqpSite(t, SETTINGS)
+      const [channel, device] = [await site.channel(), await connectDevice(site)]
+      t.after(() => device.end(true))
+      const [got, returned]: [string[], string[]] = [[], []]
+      await device
+        .on('message', (name, body) => got.push(`${name} ${body}`))
+        .subscribeAsync('door/#', { qos: 1 })
+      for (const queue of ['audit', 'bound']) await channel.assertQueue(queue)
+      await channel.bindQueue('audit', 'amq.topic', 'door.#')
+      await channel.bindQueue('bound', 'amq.topic', 'door.#')
+      const [one, two] = ['amq.topic/door.one', 'amq.topic/door.two']
+      const connection = await connect(`amqp://${site.system.addressOf('amqp')}`)
+      const publisher = await connection.on('error', () => undefined).createChannel()
+      // amqplib has no calls for the methods of the class tx.
+      const tx = (method: number): unknown =>
+        isTransaction &&
+        Reflect.get(publisher, 'rpc').call(publisher, (90 << 16) + method, {}, (90 << 16) + method + 1)
+      publisher.on('return', ({ content }) => returned.push(String(content)))
+      await tx(10)
+      for (const [body, key, keys] of [
+        ['a', one, { CC: 'audit' }],
+        ['b', 'audit', { BCC: [one, two, one] }],
+        ['c', one, { CC: 'missing' }],
+        ['d', 'amq.topic/nobody', { CC: 'missing' }],
+      ] as const)
+        publisher.sendToQueue(key, Buffer.from(body), { ...structuredClone<object>(keys), mandatory: true })
+      await tx(20)
+      await until(() => returned.length > 0 && got.length === 4)
+      assert.deepEqual([got, returned], [['door/one a', 'door/one b', 'door/two b', 'door/one c'], ['d']])
+      const routesIn = async (queue: string): Promise<string[]> => {
+        const message = await channel.get(queue, { noAck: true })
+        if (!message) return []
+        const { content, fields, properties } = message
+        assert.equal(properties.headers?.BCC, undefined)
+        return [`${content} ${fields.exchange}:${fields.routingKey}`, ...(await routesIn(queue))]
+      }
+      assert.deepEqual(await routesIn('audit'), [`a :${one}`, 'b :audit', 'c amq.topic:door.one'])
+      assert.deepEqual(
+        await routesIn('bound'),
+        ['a', 'b', 'c'].map((body) => `${body} amq.topic:door.one`),
+      )
+      const CC = Array.from({ length: 17 }, (_, at) => `${one}${at}`)
+      publisher.sendToQueue('audit', Buffer.from('e'), { CC })
+      assert.match(String(await once(publisher, 'error')), /more than 16 reply addresses/)
+    })
 })

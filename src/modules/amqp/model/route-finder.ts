@@ -18,6 +18,7 @@ import type { Route } from './types/vhost-extension.ts'
 import type { VhostState } from './vhost-state.ts'
 
 const NO_MESSAGE = new QueueMessage()
+const NO_ROUTES: readonly RouteFinder[] = []
 
 /** The last routing pass that reached each exchange, so that a message passes an exchange only once. */
 const lastPassByExchange = new WeakMap<ExchangeDefinition, number>()
@@ -34,6 +35,8 @@ export class RouteFinder implements Route, RoutingPass {
   readonly queues: Queue[] = []
   readonly streams: Queue[] = []
   readonly claims: ExchangeDefinition[] = []
+  /** The routes of the message's copies for reply addresses (`VhostPublisher.routeWithReplies`). */
+  replies = NO_ROUTES
   message = NO_MESSAGE
   hasPublisher = false
   login: VhostLogin | undefined

@@ -1,18 +1,22 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
-import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { NO_KEYS, QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { replyKeysOf } from './jms-message/reply-address.ts'
 import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 import { type Actor, OPERATOR } from './types/clients.ts'
-import type { ExchangeDefinition } from './types/definitions.ts'
+import { type ExchangeDefinition, TOPIC_EXCHANGE } from './types/definitions.ts'
 import { DEFAULT_FORMAT } from './types/message-format.ts'
 import { REFUSED } from './types/outcome.ts'
-import { HostError, titleOf } from './types/vhost-error.ts'
+import { HostError, invalidRequest, titleOf } from './types/vhost-error.ts'
 import { recordBytesMax } from './types/vhost-extension.ts'
 import type { VhostExchanges } from './vhost-exchanges.ts'
 import type { VhostState } from './vhost-state.ts'
 
 /** The size limit of a transaction, which the queue engine stores at once. The last message may exceed it. */
 export const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024
+
+/** The most reply addresses of one message. Each gets a copy of its own, and all are stored in one turn. */
+const REPLIES_MAX = 16
 
 /** Routes and stores published messages. Methods return publish outcome flags, and throw the queue engine's errors. */
 export class VhostPublisher {
@@ -41,6 +45,12 @@ export class VhostPublisher {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher')
   }
 
+  /** Like `publish`, with the copies of `routeWithReplies`. */
+  publishWithReplies(message: QueueMessage, actor: Actor): number {
+    if (replyKeysOf(message).length === 0) return this.publish(message, actor)
+    return this.storeAll([this.routeWithReplies(message, actor)], actor)[0] as number
+  }
+
   /** Like `publish`, but atomic: all destinations get the message or none, even with a full queue or a crash. */
   publishAtomically(message: QueueMessage, actor: Actor): number {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher', undefined, true)
@@ -64,6 +74,26 @@ export class VhostPublisher {
     return route
   }
 
+  /**
+   * Like `route`. At the default exchange, each topic reply address among several keys gets a copy through `amq.topic`.
+   * As in RabbitMQ, no queue gets the message twice. Call `VhostPermit.checkKeys` first.
+   */
+  routeWithReplies(message: QueueMessage, actor: Actor): RouteFinder {
+    const [route, keys] = [this.route(message, actor), replyKeysOf(message)]
+    if (keys.length === 0) return route
+    if (keys.length > REPLIES_MAX)
+      throw invalidRequest(`a message has more than ${REPLIES_MAX} reply addresses`)
+    const reached = new Set([...route.queues, ...route.streams])
+    route.replies = keys.map((key) => {
+      const address = { exchange: TOPIC_EXCHANGE, key, moreKeys: NO_KEYS }
+      const reply = this.route(Object.assign(new QueueMessage(), message, address), actor)
+      for (const list of [reply.queues, reply.streams])
+        for (const queue of list.splice(0)) if (reached.size < reached.add(queue).size) list.push(queue)
+      return reply
+    })
+    return route
+  }
+
   /** Finds the destinations of a delayed message that is now due. Undefined if its exchange was deleted. */
   routeDue(message: QueueMessage, wasPermitted: boolean): RouteFinder | undefined {
     const exchange = this.#exchanges.find(message.exchange)
@@ -73,8 +103,10 @@ export class VhostPublisher {
   }
 
   /** Stores all messages or, if it throws, none. If a queue refuses a message, all results have `REFUSED`. */
-  storeAll(routes: readonly RouteFinder[], actor: Actor): number[] {
+  storeAll(published: readonly RouteFinder[], actor: Actor): number[] {
     const { engine, extension, traffic } = this.#state.parts
+    const hasReplies = published.some(({ replies }) => replies.length > 0)
+    const routes = hasReplies ? published.flatMap((route) => [route, ...route.replies]) : published
     this.#state.checkExists()
     for (const route of routes) route.dropDeleted()
     const extended = routes.filter((route) => route.needsExtension)
@@ -96,8 +128,11 @@ export class VhostPublisher {
       return isTaken
     }
     const isTaken = extended.length > 0 ? engine.withSingleCheck(bytesMax, store) : store()
-    for (const route of routes) traffic.countPublish(this.#exchanges.find(route.message.exchange), route)
-    return routes.map(({ outcome }) => (isTaken ? outcome : outcome | REFUSED))
+    for (const route of published) {
+      for (const { outcome } of route.replies) route.outcome |= outcome
+      traffic.countPublish(this.#exchanges.find(route.message.exchange), route)
+    }
+    return published.map(({ outcome }) => (isTaken ? outcome : outcome | REFUSED))
   }
 
   /** Stores a routed message. @param queues the subset of the route's queues that get it */

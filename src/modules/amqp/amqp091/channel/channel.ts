@@ -69,11 +69,13 @@ export class Channel extends ChannelOutput {
     this.lastExchange = message.exchange
     this.lastKey = message.key
     try {
-      resolveReplyAddress(message)
       this.#checkPublish(message)
       if (transaction)
-        transaction.add(session.host.publisher.route(message.copy(), session), publication.isMandatory)
-      else this.afterPublish(publication, session.host.publisher.publish(message, session))
+        transaction.add(
+          session.host.publisher.routeWithReplies(message.copy(), session),
+          publication.isMandatory,
+        )
+      else this.afterPublish(publication, session.host.publisher.publishWithReplies(message, session))
     } finally {
       // A publish that has to wait is repeated with the same message.
       message.setHead(head, headAt, headEnd)
@@ -146,9 +148,9 @@ export class Channel extends ChannelOutput {
   #checkPublish(message: QueueMessage): void {
     const { parts, permit } = this.session
     const { scan } = parts
-    permit.checkPublish(message.exchange, message.key)
     scan.apply(message)
-    for (const key of message.moreKeys) permit.checkPublish(message.exchange, key)
+    resolveReplyAddress(message)
+    permit.checkKeys(message)
     if (scan.userId !== undefined) permit.checkUserId(scan.userId)
     if (!scan.wantsDirectReply) return
     const replyTo = this.consuming?.replies?.address

@@ -27,9 +27,10 @@ export class Transaction {
   add(route: RouteFinder, isMandatory: boolean): void {
     if (this.#bytes > TRANSACTION_BYTES_MAX)
       throw invalidRequest(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
-    const { claims, message, queues, streams } = route
-    const bytes =
-      memoryBytesOf(message) + BUFFERED_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
+    let bytes = 0
+    for (const { claims, message, queues, streams } of [route, ...route.replies])
+      bytes +=
+        memoryBytesOf(message) + BUFFERED_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
     this.#charge.reserve(bytes)
     this.publications.push({ isMandatory, route })
     this.#bytes += bytes

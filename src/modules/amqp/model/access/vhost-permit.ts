@@ -7,8 +7,9 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import { NOTHING } from '../../../../broker/queues/model/receiver.ts'
 import { destinationAt, isTemporary } from '../jms-message/destination.ts'
+import { topicKeyIn } from '../jms-message/reply-address.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
-import type { Binding, DestinationKind } from '../types/definitions.ts'
+import { type Binding, type DestinationKind, TOPIC_EXCHANGE } from '../types/definitions.ts'
 import type { Table } from '../types/table.ts'
 import { HostError, invalidRequest, titleOf } from '../types/vhost-error.ts'
 import { DEFAULT_EXCHANGE } from '../types/vhost-reports.ts'
@@ -151,6 +152,15 @@ export class VhostPermit {
     if (exchange === '' && this.#isSendAllowedByPolicy(key)) return
     this.require('write', 'exchange', exchange)
     this.#requireKey('write', exchange, key)
+  }
+
+  /** Checks all keys of an AMQP 0-9-1 publish. A topic's reply address needs the permissions of that topic. */
+  checkKeys({ exchange, key, moreKeys }: QueueMessage): void {
+    for (let at = -1; at < moreKeys.length; at++) {
+      const each = at < 0 ? key : (moreKeys[at] as string)
+      const topicKey = exchange === '' ? topicKeyIn(each) : undefined
+      this.checkPublish(topicKey === undefined ? exchange : TOPIC_EXCHANGE, topicKey ?? each)
+    }
   }
 
   /** For JMS and STOMP, which send to a queue without an exchange. */

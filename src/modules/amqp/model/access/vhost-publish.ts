@@ -30,10 +30,10 @@ export function publishOne(
   checkBodySize(sender.broker, message)
   sender.broker.feature(amqpModel).vhosts.formats.of(DEFAULT_FORMAT).setProperties(message, properties)
   resolveReplyAddress(message)
-  for (const each of [message.key, ...message.moreKeys]) permit.checkPublish(message.exchange, each)
+  permit.checkKeys(message)
   if (properties.userId !== undefined) permit.checkUserId(properties.userId)
   permit.login.caller.admitSend({}, 1, message.bodyBytes)
-  return permit.host.publisher.publish(message, sender)
+  return permit.host.publisher.publishWithReplies(message, sender)
 }
 
 /** @throws MqError messageIllegal if the body exceeds `maxMessageSize` */
