@@ -137,7 +137,12 @@ async function moveAndPurge(visitor: Visitor, channel: ConfirmChannel): Promise<
   await channel.assertQueue(ODD.name)
   await visitor.visit('queue?name=invoices')
   await visitor.click('Move the messages')
-  await visitor.fill({ Name: ODD.name, 'At most': '2', 'Type invoices to confirm': 'invoices' })
+  await visitor.fill({
+    Name: ODD.name,
+    'Virtual host': '/',
+    'At most': '2',
+    'Type invoices to confirm': 'invoices',
+  })
   await visitor.examine('letters-move')
   await visitor.click('Move the messages')
   await visitor.click('Close')

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
-import { statfsSync } from 'node:fs'
+import { appendFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ChannelModel, type ConfirmChannel, connect } from 'amqplib'
-import { type ClusterOptions, startCluster } from '../harness/cluster.ts'
+import { Operator } from '../e2e/operator.ts'
+import { type Cluster, type ClusterOptions, startCluster } from '../harness/cluster.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { freePorts } from '../harness/free-ports.ts'
 import { smallFiles } from './fault-store.ts'
@@ -13,6 +14,8 @@ import type { Suite } from './suite.ts'
 const MIB = 1024 * 1024
 const DISK_BYTES = 96 * MIB
 const BODY_BYTES = 64 * 1024
+
+const LETTER_COUNT = 400
 
 /** Every so many messages, one becomes a dead letter. */
 const REJECTED_EVERY = 4
@@ -26,21 +29,74 @@ export const amqpFullDisk: Suite = {
       await lab.check(`${shape}: consumers drain a full disk, and publishers resume`, () =>
         fillAndDrain(lab, shape),
       )
+    for (const shape of ['single', 'raft'] as const)
+      await lab.check(`${shape}: moves and redrives stop at a full disk, and lose nothing`, () =>
+        moveUntilFull(lab, shape),
+      )
   },
 }
 
-async function fillAndDrain(lab: Lab, shape: ClusterOptions['shape']): Promise<string> {
+async function startOnSmallDisks(
+  lab: Lab,
+  shape: ClusterOptions['shape'],
+  name: string,
+): Promise<[Cluster, Clients]> {
   const ports = await Promise.all([0, 1, 2].map(async () => (await freePorts()).spare))
   const cluster = await startCluster({
     ...{ shape, t: lab.cleanup },
     settings: { ...smallFiles, mappedFileSizeCommitLog: 2 * MIB },
     each: (index) => ({
       dir: join(SmallDisk.make(lab, DISK_BYTES).dir, 'store'),
-      logPath: join(lab.dir, `amqp-full-disk-${shape}-${index}.log`),
+      logPath: join(lab.dir, `${name}-${shape}-${index}.log`),
       settings: { amqpListenPort: ports[index] ?? 0 },
     }),
   })
-  const clients = new Clients(`amqp://127.0.0.1:${ports[0]}`)
+  return [cluster, new Clients(`amqp://127.0.0.1:${ports[0]}`)]
+}
+
+/** The copies of a move fill the disk. Another file then takes its last block, and finally makes room. */
+async function moveUntilFull(lab: Lab, shape: ClusterOptions['shape']): Promise<string> {
+  const [cluster, clients] = await startOnSmallDisks(lab, shape, 'moves-full-disk')
+  const cli = new Operator(cluster)
+  const fillers = cluster.brokers.map(({ dir }) => join(dir, '..', 'filler'))
+  const commands = [
+    'queue move dead --to-queue work --yes',
+    'dlq redrive Queue:dead',
+    'queue move dead --topic orders --yes',
+  ]
+  const allStop = async (): Promise<void> => {
+    for (const command of commands) await eventually(() => cli.fails(command, /disk/))
+  }
+  try {
+    await cli.does('queue create dead', 'queue create work', 'topic create orders --queues 1')
+    await clients.publishLetters(LETTER_COUNT)
+    for (const [index, filler] of fillers.entries()) {
+      const { bavail, blocks, bsize } = statfsSync(cluster.broker(index).dir)
+      writeFileSync(filler, Buffer.alloc(Math.floor((bavail - 0.15 * blocks) * bsize)))
+    }
+    await allStop()
+    const [moved] = await cli.sees('queue show work', 'ready')
+    assert.ok(Number(moved) > 0 && Number(moved) < LETTER_COUNT, `${moved} were moved`)
+    assert.deepEqual(await cli.sees('dlq delete Queue:dead --max 1 --yes', 'messages'), ['1'])
+    for (const filler of fillers)
+      assert.throws(() => appendFileSync(filler, Buffer.alloc(DISK_BYTES)), /ENOSPC/)
+    await allStop()
+    await Promise.all(cluster.brokers.map((broker) => broker.kill()))
+    for (const filler of fillers) rmSync(filler)
+    await Promise.all(cluster.brokers.map((broker) => broker.start()))
+    await cluster.settled()
+    await eventually(() => cli.does('dlq redrive Queue:dead'))
+    assert.deepEqual(await cli.sees('message list orders'), [])
+    assert.deepEqual(await clients.numbersIn('dead'), [])
+    assert.deepEqual(await clients.numbersIn('work'), clients.confirmed.toSpliced(Number(moved), 1))
+    return `${moved} of ${LETTER_COUNT} messages were moved before the disk was full`
+  } finally {
+    await cluster.close()
+  }
+}
+
+async function fillAndDrain(lab: Lab, shape: ClusterOptions['shape']): Promise<string> {
+  const [cluster, clients] = await startOnSmallDisks(lab, shape, 'amqp-full-disk')
   const isFreed = ({ dir }: { dir: string }): boolean =>
     statfsSync(dir).bavail > 0.75 * statfsSync(dir).blocks
   try {
@@ -83,6 +139,23 @@ class Clients {
     return this.#connected((channel) => this.#publish(channel, 1))
   }
 
+  /** Fills the queue `dead` with dead letters of `work`. */
+  publishLetters(count: number): Promise<void> {
+    const headers = {
+      'x-death': [{ queue: 'work', reason: 'rejected', exchange: '', 'routing-keys': ['work'] }],
+    }
+    return this.#connected((channel) => this.#publish(channel, count, 'dead', headers))
+  }
+
+  async numbersIn(queue: string): Promise<number[]> {
+    const numbers: number[] = []
+    await this.#connected(async (channel) => {
+      for (let got = await channel.get(queue); got; got = await channel.get(queue))
+        numbers.push(got.content.readInt32BE(0))
+    })
+    return numbers
+  }
+
   drain(): Promise<void> {
     return this.#connected(async (channel) => {
       await channel.prefetch(1)
@@ -99,11 +172,16 @@ class Clients {
     })
   }
 
-  #publish(channel: ConfirmChannel, count: number): Promise<void> {
+  #publish(channel: ConfirmChannel, count: number, queue = 'work', headers = {}): Promise<void> {
     for (let left = count; left > 0; left--) {
       const [number, body] = [this.#next++, Buffer.alloc(BODY_BYTES)]
       body.writeInt32BE(number)
-      channel.sendToQueue('work', body, { persistent: true }, (error) => error ?? this.confirmed.push(number))
+      channel.sendToQueue(
+        queue,
+        body,
+        { persistent: true, headers },
+        (error) => error ?? this.confirmed.push(number),
+      )
     }
     return channel.waitForConfirms()
   }

@@ -96,6 +96,7 @@ const messageShapes = {
       }),
       'all headers of a Kafka record that keys, propertyMap and body cannot express',
     ),
+    isWaiting: booleanField('in the tail of a queue: whether the message was still ready when it was read'),
     isBodyCut: booleanField('message at returns the whole body'),
     bodyBytes: count('size of the whole body, if it is cut'),
     isBodyCompressed: booleanField('in an export: bodyBase64 is as stored, since it cannot be decompressed'),

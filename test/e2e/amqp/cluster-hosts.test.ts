@@ -86,6 +86,16 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     await (await connect(`amqp://${addressAt(follower?.system, 'amqp')}`)).close()
   })
 
+  it('are refused as the target of a move [sweep]', async (t) => {
+    const { cli } = await start(t)
+    await cli('queue create a')
+    await cli('queue create a --vhost shop')
+    await assert.rejects(
+      cli('queue move a --to-queue a --to-vhost shop --yes'),
+      /shop is on broker group b, but a move stays within/,
+    )
+  })
+
   it('keep MQTT sessions with / [sweep]', async (t) => {
     const { at, cli, cluster } = await start(t)
     assert.match((await cluster.cli.run('vhost', 'create', '/', '--broker', 'b')).out, /is now on b/)

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { type ConfirmChannel, connect, type GetMessage } from 'amqplib'
+import { connectAsync } from 'mqtt'
 import { Caller } from '#ternmq/access/caller.ts'
 import { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
 import { amqpCalls } from '#ternmq/modules/amqp/admin/calls.ts'
@@ -101,6 +102,58 @@ describe('queue move', () => {
     await cli.fails('queue move a --to-queue brief --yes', /is durable, but the target is not/)
     await cli.does('queue move a --to-exchange amq.direct --routing-key y --yes')
     assert.deepEqual([await bodiesOf(channel, 'a'), await bodiesOf(channel, 'b')], ['', 'xz'])
+  })
+
+  it('takes a topic as a durable target, but no MQTT subscriber', async (t) => {
+    const { channel, cli, system } = await start(t, { mqttListenPort: '0' })
+    const device = await connectAsync(`mqtt://${system.addressOf('mqtt')}`, { reconnectPeriod: 0 })
+    t.after(() => device.end(true))
+    await device.subscribeAsync('lamps/#')
+    await fill(channel, 'a', 'x')
+    const command = 'queue move a --to-exchange amq.topic --routing-key lamps.on --yes'
+    await cli.fails(command, /is durable, but the target is not/)
+    await cli.does('topic create lamps', command)
+    assert.deepEqual(await cli.sees('message list lamps', 'body'), ['x'])
+  })
+
+  it('reaches another virtual host, with the rights for that one [sweep]', async (t) => {
+    const { channel, cli } = await start(t, GUARDED, 'root:root-secret')
+    cli.credentials = ROOT
+    await cli.does(
+      'vhost create shop',
+      'queue create a',
+      'queue create a --vhost shop',
+      'binding create amq.fanout a --vhost shop',
+      'binding create amq.direct a --routing-key k',
+      'acl create-user bob --password bob-secret',
+      'acl grant User:bob Queue:a Pub,Sub',
+      'acl grant User:bob Cluster:* Get',
+    )
+    for (const body of 'xyz') channel.publish('amq.direct', 'k', Buffer.from(body))
+    await channel.waitForConfirms()
+    const move = 'queue move a --yes --to-vhost'
+    await cli.fails(`${move} none --to-queue a`, /vhost.*none/)
+    await cli.fails(`${move} / --to-queue a`, /same queue/)
+    await cli.fails(`${move} shop --topic t`, /does not apply/)
+    await cli.does(`${move} shop --to-exchange amq.fanout --max 1`)
+    const bob = { accessKey: 'bob', secretKey: 'bob-secret' }
+    for (const [refusal, grant] of [
+      [/access to vhost 'shop' refused/, 'Sub'],
+      [/write access to queue 'a' in vhost 'shop'/, 'Pub'],
+    ] as const) {
+      cli.credentials = bob
+      await cli.fails(`${move} shop --to-queue a`, refusal)
+      cli.credentials = ROOT
+      await cli.does(`acl grant User:bob Queue:shop/a ${grant}`)
+    }
+    cli.credentials = bob
+    assert.deepEqual(await cli.sees(`${move} shop --to-queue a`, 'moved', 'left'), ['2 0'])
+    cli.credentials = ROOT
+    assert.deepEqual(await cli.sees('queue browse a --vhost shop', 'exchange', 'routingKey', 'body'), [
+      'amq.fanout k x',
+      'amq.default a y',
+      'amq.default a z',
+    ])
   })
 
   it('shows no BCC key, and keeps those that a Deny can depend on', async (t) => {
@@ -250,7 +303,7 @@ describe('queue move', () => {
     for (let kill = 0; kill < 2; kill++) {
       const before = await countOf('b')
       await eventually(() => cli.does('queue show a'))
-      const move = cli.run(...'queue move a --to-queue b --rate 4000 --yes'.split(' '))
+      const move = cli.run(...'queue move a --to-queue b --rate 4000 --max 12000 --yes'.split(' '))
       while ((await countOf('b')) === before);
       await broker.kill()
       assert.notEqual((await move).exitCode, 0)
@@ -385,6 +438,33 @@ describe('tail and message send', () => {
     const later = Date.now() + 61_000
     t.mock.getter(QueueEngine.prototype, 'nowMs', () => later)
     assert.equal(await scan(), 'b')
+  })
+
+  it('show only later messages, say which are taken, and report those that are missed', async (t) => {
+    const { channel, cli } = await start(t)
+    await fill(channel, 'jobs', ['consumed before', 'waiting before'])
+    await channel.get('jobs', { noAck: true })
+    const after = cli.clock.after.bind(cli.clock)
+    const steps = [
+      async () => {
+        await fill(channel, 'jobs', 'ab')
+        for (let count = 0; count < 2; count++) await channel.get('jobs', { noAck: true })
+      },
+      async () => {
+        await fill(channel, 'jobs', 'cd')
+        for (let count = 0; count < 2; count++) await channel.get('jobs', { noAck: true })
+        const later = Date.now() + 61_000
+        t.mock.getter(QueueEngine.prototype, 'nowMs', () => later)
+      },
+    ]
+    // Each step runs while the tail pauses.
+    t.mock.method(cli.clock, 'after', (ms: number, callback: () => void) => {
+      const step = ms === 200 && steps.shift()
+      return after(step ? 0 : ms, step ? () => void step().then(callback) : callback)
+    })
+    const { error, out } = await cli.run('tail', 'Queue:jobs', '--max', '3')
+    assert.match(out, /^\S+( \S+)? taken +jobs a\n.* waiting jobs b\n.* waiting jobs d\n$/)
+    assert.match(error, /1 message left the queue too long ago/)
   })
 
   for (const [tail, send] of [

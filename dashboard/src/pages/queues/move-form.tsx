@@ -6,8 +6,8 @@ import { t } from '../../text/language.ts'
 import type { Item } from './item.tsx'
 
 export function MoveForm({ name, vhost }: Item): ReactNode {
-  const { values, text } = useFields({ kind: 'toQueue', target: '', rate: '', max: '' })
-  const { kind, target, ...pace } = values
+  const { values, text } = useFields({ kind: 'toQueue', target: '', toVhost: '', rate: '', max: '' })
+  const { kind, target, toVhost, ...pace } = values
   const kinds = [
     { value: 'toQueue', label: t('Queue') },
     { value: 'toExchange', label: t('Exchange') },
@@ -17,7 +17,7 @@ export function MoveForm({ name, vhost }: Item): ReactNode {
   return (
     <ChangeForm
       verb="queue move"
-      input={{ queue: name, vhost, [kind]: target, ...pace }}
+      input={{ queue: name, vhost, [kind]: target, toVhost: kind === 'topic' ? '' : toVhost, ...pace }}
       action={t('Move the messages')}
       confirm={name}
     >
@@ -29,6 +29,7 @@ export function MoveForm({ name, vhost }: Item): ReactNode {
         <TextInput required label={t('Name')} {...text('target')} />
         <TextInput label={t('Messages per second')} {...limit} {...text('rate')} />
         <TextInput label={t('At most')} {...limit} {...text('max')} />
+        {kind !== 'topic' && <TextInput label={t('Virtual host')} placeholder={vhost} {...text('toVhost')} />}
       </SimpleGrid>
     </ChangeForm>
   )

@@ -4,10 +4,7 @@ import { countText } from '../../../../admin/output/rows.ts'
 import { pause, type VerbContext } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import type { MovePart } from '../../model/types/vhost-reports.ts'
-import { askHosts, hostsAddress } from './vhost-calls.ts'
-
-/** How long a command waits for a full queue's consumers, a quota or the disk, and how often it asks meanwhile. */
-const BUSY_MS = { max: 30_000, pause: 500 } as const
+import { HostRequests } from './host-requests.ts'
 
 /** A move into a topic reports only `moved` and what is left, and always takes the first messages. */
 type Part = Partial<MovePart> & Pick<MovePart, 'ready' | 'unacked'> & { readonly moved?: number }
@@ -36,16 +33,32 @@ export async function inBatches(
   context: VerbContext,
   code: RequestId,
   fields: BrokerChoice & Fields,
+  pace: Pace,
+): Promise<Totals> {
+  const requests = new HostRequests(context, code, fields)
+  try {
+    return await repeat(context, requests, pace)
+  } finally {
+    if (requests.hasLostResponse)
+      context.warn(
+        'the broker was unavailable, and may have handled a batch without a response: the count can be too low',
+      )
+  }
+}
+
+async function repeat(
+  context: VerbContext,
+  requests: HostRequests,
   { max = Number.MAX_SAFE_INTEGER, rate = Number.POSITIVE_INFINITY }: Pace,
 ): Promise<Totals> {
   const { clock, signal } = context
-  const broker = await hostsAddress(context, fields)
   const totals: Totals = { messages: 0, failed: 0, left: 0, origins: new Map(), failure: undefined }
   let [range, total] = [{}, max]
   while (!signal.aborted) {
     const startMs = clock.monoMs()
-    const request = { ...fields, ...range, broker, max: Math.min(total - totals.messages, rate) }
-    const part = await askWhileBusy(context, code, request).catch((error: unknown) => {
+    const request = { ...range, max: Math.min(total - totals.messages, rate) }
+    // A batch may be repeated once the first response has fixed the range, and if all of that fits into `max`.
+    const part = await requests.ask<Part>(request, total < max).catch((error: unknown) => {
       if (!(error instanceof ClientError) || totals.messages + totals.failed === 0) throw error
       totals.failure = `The command has stopped, and the rest stays in the queue: ${error.message}`
     })
@@ -60,22 +73,6 @@ export async function inBatches(
   }
   context.warn('The command was interrupted. Run it again for the rest.')
   return totals
-}
-
-/** A busy broker has changed nothing, so the request can be repeated. */
-async function askWhileBusy(
-  context: VerbContext,
-  code: RequestId,
-  fields: BrokerChoice & Fields,
-): Promise<Part> {
-  const { clock, signal } = context
-  for (const untilMs = clock.monoMs() + BUSY_MS.max; ; await pause(context, BUSY_MS.pause))
-    try {
-      return await askHosts(context, code, fields)
-    } catch (error) {
-      const isBusy = error instanceof ClientError && error.code === 'busy'
-      if (!isBusy || signal.aborted || clock.monoMs() > untilMs) throw error
-    }
 }
 
 /** @returns the number of messages that the part has handled */

@@ -8,8 +8,12 @@ import { vhostOptions } from './vhost-calls.ts'
 
 export const moveOptions = {
   queue: required('queue', 'name of the queue'),
-  toQueue: text('queue', 'the target: a queue of the same virtual host'),
-  toExchange: text('exchange', 'the target: an exchange of the same virtual host'),
+  toQueue: text('queue', 'the target: a queue'),
+  toExchange: text('exchange', 'the target: an exchange'),
+  toVhost: text(
+    'vhost',
+    'the virtual host of that queue or exchange, on the same broker group (default: --vhost)',
+  ),
   routingKey: text('key', "for --to-exchange (default: each message's own keys)"),
   topic: text('topic', 'the target: an existing topic of the same broker'),
   max: optionalInteger({ min: 1, max: 1_000_000_000 }, 'move at most this many messages'),
@@ -20,14 +24,16 @@ export const moveOptions = {
 type MoveInput = InputOf<typeof moveOptions>
 
 /** Names the target of a move. @throws ClientError invalidParameter unless there is exactly one */
-export function targetOf({ routingKey, toExchange, topic, toQueue }: MoveInput): string {
+export function targetOf({ routingKey, toExchange, topic, toQueue, toVhost }: MoveInput): string {
   const given = Object.entries({ queue: toQueue, exchange: toExchange, topic })
   const [target, other] = given.filter(([, name]) => name !== undefined)
   if (!target || other)
     throw new ClientError('invalidParameter', 'Give one of --to-queue, --to-exchange and --topic.')
   if (routingKey !== undefined && toExchange === undefined)
     throw new ClientError('invalidParameter', '--routing-key requires --to-exchange.')
-  return target.join(' ')
+  if (toVhost === undefined) return target.join(' ')
+  if (topic !== undefined) throw new ClientError('invalidParameter', '--to-vhost does not apply to --topic.')
+  return `${target.join(' ')} of vhost ${toVhost}`
 }
 
 export async function moveQueue(context: VerbContext, input: MoveInput): Promise<Output> {

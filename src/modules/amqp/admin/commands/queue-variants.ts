@@ -1,4 +1,3 @@
-import { isOutage, WAIT_SECONDS_MAX } from '../../../../admin/cluster/failover.ts'
 import { bodyCells } from '../../../../admin/messages/content-cells.ts'
 import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
 import { windowOf } from '../../../../admin/messages/message-filter.ts'
@@ -24,6 +23,7 @@ import {
 } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
 import { inBatches, type Totals } from './batches.ts'
+import { HostRequests } from './host-requests.ts'
 import { tableOption } from './table-option.ts'
 import { askHosts, hostsAddress } from './vhost-calls.ts'
 
@@ -90,35 +90,33 @@ export const queueVariants: VerbVariants = {
   }),
 
   tail: variant(['vhost', 'broker', 'key', 'grep', 'max'], async (context, name, input: Input) => {
-    const { clock, signal } = context
     const { grep, key, max = Number.POSITIVE_INFINITY } = input
     const [fields, decoded] = [queueOf(name, input), new DecodedRows(context, { isStream: true })]
-    let broker: string | undefined
-    const ask = async (next?: number): Promise<ScanPart> => {
-      broker ??= await hostsAddress(context, fields)
-      return askHosts(context, amqpCalls.TERN_SCAN_QUEUE, {
-        ...fields,
-        broker,
-        scope: 'arrivals',
-        next,
-        key,
-        grep,
-      })
-    }
-    let [{ next }, messages, answeredMs] = [await ask(), 0, clock.monoMs()]
+    const requests = new HostRequests(context, amqpCalls.TERN_SCAN_QUEUE, {
+      ...fields,
+      scope: 'arrivals',
+      key,
+      grep,
+    })
+    let [{ next }, messages] = [await requests.ask<ScanPart>({}, false), 0]
     context.notify(`Waiting for messages of queue ${fields.queue}. Press Ctrl+C to stop.`)
-    while (messages < max && !signal.aborted) {
-      const part = await ask(next).catch((error: unknown) => {
-        if (!isOutage(error) || clock.monoMs() - answeredMs > WAIT_SECONDS_MAX * 1000) throw error
-        broker = undefined
+    while (messages < max && !context.signal.aborted) {
+      const part = await requests.ask<ScanPart>({ next }, true).catch((error: unknown) => {
+        if (!context.signal.aborted) throw error
       })
-      for (const item of part?.items.slice(0, max - messages) ?? []) {
+      if (!part) break
+      if (part.missed > 0)
+        context.warn(`${countText(part.missed, 'message')} left the queue too long ago to be shown`)
+      for (const item of part.items.slice(0, max - messages)) {
         const row = await rowOf(context, decoded, fields, item, BROWSED_BYTES_MAX)
-        context.print(row, `${row.stored} ${row.routingKey} ${row.body}`)
+        context.print(
+          row,
+          `${row.stored} ${item.isWaiting ? 'waiting' : 'taken  '} ${row.routingKey} ${row.body}`,
+        )
         messages++
       }
-      if (part) [next, answeredMs] = [part.next, clock.monoMs()]
-      await (part && next < part.end ? context.whenRead?.() : pause(context, POLL_MS))
+      next = part.next
+      await (next < part.end ? context.whenRead?.() : pause(context, POLL_MS))
     }
     return done('', { messages })
   }),

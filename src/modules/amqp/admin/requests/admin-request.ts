@@ -72,10 +72,12 @@ export class AdminRequest implements Actor, Visibility {
     return this.isAdministrator ? OPERATOR : this
   }
 
-  /** Opens the request's virtual host. A refusal does not reveal whether the virtual host exists. */
-  openVhost(): { readonly host: VirtualHost; readonly permit: VhostPermit } {
+  /** Opens a virtual host, by default the request's. A refusal does not reveal whether the virtual host exists. */
+  openVhost(name = this.#request.text('vhost')): {
+    readonly host: VirtualHost
+    readonly permit: VhostPermit
+  } {
     const { login } = this
-    const name = this.#request.text('vhost')
     if (!login.mayEnter(name))
       throw login.caller.deny(`access to vhost '${name}' refused for user '${login.name}'`)
     requireLocalVhost(this.broker, name)

@@ -60,7 +60,9 @@ export const moveOperations: VhostOperations<RequestName> = {
       const content = contentOf(broker, message, shownBytes)
       const storedMs = message.storedMs + broker.queues.state.shiftMs
       bytes += content.bodyBase64.length + message.head.length
-      items.push({ id: message.id, storedMs, exchange, routingKey, ...cause, ...content })
+      const { id } = message
+      const state = scope === 'arrivals' && { isWaiting: broker.queues.nextReadyId(queue, id) === id }
+      items.push({ id, storedMs, exchange, routingKey, ...state, ...cause, ...content })
       return true
     })
     return { ...range, items }
@@ -68,14 +70,21 @@ export const moveOperations: VhostOperations<RequestName> = {
 
   TERN_TRANSFER_QUEUE(request, adminRequest) {
     const source = sourceOf(request, adminRequest, undefined)
-    const { permit, queue } = source
+    const [{ host: from }, vhost] = [source.permit, request.optionalText('toVhost')]
+    const group = vhost === undefined ? undefined : adminRequest.otherGroupOf(vhost)
+    if (group !== undefined)
+      throw invalidRequest(
+        `vhost ${vhost} is on broker group ${group}, but a move stays within one broker group`,
+      )
+    const { host, permit } = adminRequest.openVhost(vhost)
     if (request.optionalText('toExchange') !== undefined) {
       const key = request.optionalText('routingKey') && readShortString(request, 'routingKey')
-      return transfer(source, adminRequest, toExchange(permit, exchangeOf(request, 'toExchange'), key))
+      return transfer(source, adminRequest, toExchange(permit, exchangeOf(request, 'toExchange'), key), host)
     }
     const name = nameOf(request, 'toQueue')
-    if (name === queue.name) throw invalidRequest('the source and the target are the same queue')
-    return transfer(source, adminRequest, toQueue(permit, name))
+    if (host === from && name === source.queue.name)
+      throw invalidRequest('the source and the target are the same queue')
+    return transfer(source, adminRequest, toQueue(permit, name, from), host)
   },
 
   TERN_REDRIVE_DEAD_LETTERS(request, adminRequest) {
@@ -134,8 +143,13 @@ function sourceOf(request: Request, adminRequest: AdminRequest, scope: MessageSe
 }
 
 /** Moves messages. Each leaves its queue in the journal entry that adds its copy, so a crash loses and repeats none. */
-async function transfer(source: Source, adminRequest: AdminRequest, target: MoveTarget): Promise<MovePart> {
-  const { host, login } = source.permit
+async function transfer(
+  source: Source,
+  adminRequest: AdminRequest,
+  target: MoveTarget,
+  host = source.permit.host,
+): Promise<MovePart> {
+  const { login } = source.permit
   const { engine, formats } = host.state.parts
   const demands = new Map<number, number>()
   const waits: Promise<boolean>[] = []
@@ -144,7 +158,7 @@ async function transfer(source: Source, adminRequest: AdminRequest, target: Move
     message.deductElapsedTtl(engine.nowMs)
     message.lacksPriority = formats.of(format).propertiesOf(message).priority === undefined
     const route = target(message, death)
-    if (!death) checkDestinations(source.queue, route)
+    if (!death) checkDestinations(host, source.queue, route)
     for (const queue of route.queues) checkRoom(host, queue, message)
     login.caller.admitSend({}, 1, bodyBytes)
     const bits = host.publisher.store(route, adminRequest) >> DEMAND_SHIFT
@@ -172,7 +186,7 @@ async function eachMessage(
 ): Promise<MovePart> {
   const origins = new Map<string, number>()
   let [messages, failed, reason] = [0, 0, '']
-  const range = await scanQueue(permit, queue, selection, (message, death) => {
+  const { end, next } = await scanQueue(permit, queue, selection, (message, death) => {
     if (messages >= countMax) return false
     try {
       handle(message, death)
@@ -189,7 +203,7 @@ async function eachMessage(
     return true
   })
   const { ready, unacked } = permit.host.queues.statusOf(queue)
-  return { ...range, messages, failed, reason, origins: [...origins], ready, unacked }
+  return { next, end, messages, failed, reason, origins: [...origins], ready, unacked }
 }
 
 /** A full queue ends a move, which keeps the order. But it must not hold back the dead letters of other queues. */

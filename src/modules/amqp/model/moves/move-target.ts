@@ -1,6 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { NO_KEYS, type QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { topicOfKey } from '../../../../protocol/model/topic-spellings.ts'
 import type { VhostPermit } from '../access/vhost-permit.ts'
 import { MOVED_HEADER, withEarlierRoute } from '../formats/jms-deaths.ts'
 import type { RouteFinder } from '../route-finder.ts'
@@ -16,9 +17,16 @@ import type { LastDeath } from './last-death.ts'
  */
 export type MoveTarget = (message: QueueMessage, death: LastDeath | undefined) => RouteFinder
 
-export function toQueue(permit: VhostPermit, name: string): MoveTarget {
+/** @param source the virtual host that the messages come from. Its exchanges mean nothing in another one */
+export function toQueue(permit: VhostPermit, name: string, source: VirtualHost): MoveTarget {
   checkQueue(permit, name)
-  return (message) => routeToQueue(permit, name, message)
+  return (message) => {
+    if (source !== permit.host) {
+      keepRoute(permit.host, message)
+      message.exchange = ''
+    }
+    return routeToQueue(permit, name, message)
+  }
 }
 
 /** A dead letter returns only to the queue where it died. Its exchange would repeat it in the other queues. */
@@ -103,11 +111,18 @@ function keepRoute(host: VirtualHost, message: QueueMessage): void {
 }
 
 /** @throws MqError refused if a move would refill its source, or leave a durable queue's message in no durable place */
-export function checkDestinations(source: Queue, { needsExtension, queues }: RouteFinder): void {
+export function checkDestinations(host: VirtualHost, source: Queue, route: RouteFinder): void {
+  const { bypassesTopic, claims, message, queues, streams } = route
   if (queues.includes(source))
     throw new MqError('refused', `the target routes a message back to queue '${source.name}'`)
-  if (isDurable(source) && !needsExtension && !queues.some(isDurable))
-    throw new MqError('refused', `queue '${source.name}' is durable, but the target is not`)
+  if (!isDurable(source) || streams.length > 0 || queues.some(isDurable)) return
+  // MQTT subscribers claim a message too, but their sessions can drop it.
+  if (claims.length > 0 && !bypassesTopic && host.state.parts.extension()?.hasTopic(topicOfKey(message.key)))
+    return
+  throw new MqError(
+    'refused',
+    `queue '${source.name}' is durable, but the target is not: a message must reach a durable queue, a stream or a topic`,
+  )
 }
 
 function isDurable({ shape }: Queue): boolean {

@@ -21,27 +21,32 @@ export type Visitor = (message: QueueMessage, death: LastDeath | undefined) => b
 /**
  * Visits the selected messages that a user may get, oldest first. Each is ready while the visitor runs, unless the
  * selection is of `arrivals` and the message is recent.
- * @returns the range that remains
+ * @returns the range that remains, and the number of arrivals that were neither
  */
 export async function scanQueue(
   permit: VhostPermit,
   queue: Queue,
   selection: MessageSelection,
   visit: Visitor,
-): Promise<ScanRange> {
+): Promise<ScanRange & { readonly missed: number }> {
   const { clock, engine } = permit.host.state.parts
   const { epoch, readableEnd } = engine
   const [reader, slices, startMs] = [engine.reader(), new WorkSlices(clock), clock.monoMs()]
   const isTail = selection.scope === 'arrivals'
   const end = Math.min(selection.end ?? readableEnd, readableEnd)
   let next = selection.next ?? (isTail ? end : 0)
+  let missed = 0
   const offer = (id: number, message: QueueMessage): boolean => {
-    if (engine.epoch !== epoch || !engine.isServing || queue.isDeleted)
-      throw new MqError('notFound', `queue '${queue.name}' was deleted or loaded again`)
+    if (engine.epoch !== epoch || !engine.isServing)
+      throw new MqError('notMaster', 'the broker has stopped serving its queues, or has loaded them again')
+    if (queue.isDeleted) throw new MqError('notFound', `queue '${queue.name}' was deleted`)
+    if (permit.readable?.(message) === false) return true
     const isRecent = isTail && engine.nowMs - message.storedMs <= ARRIVAL_AGE_MS_MAX
     // Check again, because a consumer or another scan can have taken the message during the read.
-    if ((!isRecent && engine.nextReadyId(queue, id) !== id) || permit.readable?.(message) === false)
+    if (!isRecent && engine.nextReadyId(queue, id) !== id) {
+      missed += Number(isTail)
       return true
+    }
     const death = selection.scope === 'letters' ? lastDeathOf(permit.host, queue, message) : undefined
     return !isSelected(permit, message, death, selection) || visit(message, death)
   }
@@ -49,11 +54,11 @@ export async function scanQueue(
     const stepEnd = isTail ? Math.min(next + ARRIVALS_PER_STEP, end) : end
     const id = isTail ? await reader.firstSentTo(queue.id, next, stepEnd) : engine.nextReadyId(queue, next)
     const message = id < stepEnd && (await reader.copyOf(id))
-    if (message && !offer(id, message)) return { next: id, end }
+    if (message && !offer(id, message)) return { next: id, end, missed }
     next = Math.min(id + 1, stepEnd)
     if (slices.isDue(STEPS_PER_CLOCK_READ)) await slices.pause()
   }
-  return { next: Math.min(next, end), end }
+  return { next: Math.min(next, end), end, missed }
 }
 
 function isSelected(

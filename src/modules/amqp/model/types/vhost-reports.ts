@@ -87,10 +87,14 @@ export interface ScannedMessage extends MessageContent {
   readonly storedMs: number
   readonly exchange: string
   readonly routingKey: string
+  /** For a tail: whether the message is still ready. */
+  readonly isWaiting?: boolean
 }
 
 export interface ScanPart extends ScanRange {
   readonly items: readonly ScannedMessage[]
+  /** For a tail: the messages that are too old to be shown. */
+  readonly missed: number
 }
 
 /** The result of one request that moves, deletes or counts messages. */

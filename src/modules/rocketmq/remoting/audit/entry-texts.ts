@@ -40,7 +40,7 @@ const SHOWN_FIELDS = [
   ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
   ...['roles', 'isExternal', 'qos', 'retain'],
   ...['type', 'queueType', 'kind', 'destination', 'bindingKey', 'arguments'],
-  ...['toQueue', 'toExchange', 'cause', 'origin', 'fromMs', 'toMs'],
+  ...['toQueue', 'toExchange', 'toVhost', 'cause', 'origin', 'fromMs', 'toMs'],
   ...['clients', 'access', 'filter', 'prune'],
 ]
 
