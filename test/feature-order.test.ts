@@ -8,8 +8,8 @@ import { TestSystem } from './harness/test-system.ts'
 const words = (text: string): string[] => text.trim().split(/\s+/)
 
 const TABLES = words(`
-  topics topicPolicies startOffsets topicQueueMapping subscriptionGroup consumerOffset offsetChanges deviceUsers
-  deviceRules delayOffset transactionOffset consumerFilter consumerOrderInfo messageRequestMode queueHolders
+  topics topicPolicies startOffsets topicQueueMapping subscriptionGroup consumerOffset offsetChanges deletedLetters
+  deviceUsers deviceRules delayOffset transactionOffset consumerFilter consumerOrderInfo messageRequestMode queueHolders
   slaveCommits restorePoint alerts ownAlerts producers catalogue kafkaGroups kafkaOffsets producerIds
   transactionOffsets transactionalIds transactionProgress kafkaGroupConfigs shareStates kafkaTopics kafkaUsedTopics
   tierClaim`)
@@ -20,7 +20,7 @@ const HOOKS = {
     'LeftoverSweeper StartOffsetMover BrokerStats Deduplication ClientUpkeep LogTakeover QueueEngine',
   ),
   start: words(`
-    TierState LeftoverSweeper StartOffsetMover CarryForward ClosingQueues BrokerStats DelaySchedule TimerSchedule Transactions
+    TierState LeftoverSweeper StartOffsetMover CarryForward DeletedLetters ClosingQueues BrokerStats DelaySchedule TimerSchedule Transactions
     Deduplication PopService ClientUpkeep LateReaders QueueEngine KafkaState Deletions`),
   drain: words('Pulls PopRequests PopNotifications Confirmations LiteTopics'),
   stop: words('TimerSchedule Transactions Deduplication PopService LiteTopics QueueEngine Sessions'),

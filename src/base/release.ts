@@ -9,6 +9,7 @@ export interface FormatFeature {
 export const CATALOGUE_FEATURE: FormatFeature = { name: 'catalogue', level: 7 }
 export const CONSUMER_PROTOCOL: FormatFeature = { name: 'consumer-protocol', level: 8 }
 export const SHARE_GROUPS: FormatFeature = { name: 'share-groups', level: 8 }
+export const DELETED_LETTERS: FormatFeature = { name: 'deleted-letters', level: 12 }
 export const LOCAL_TOPICS: FormatFeature = { name: 'local-topics', level: 12 }
 export const QUEUE_RULES: FormatFeature = { name: 'queue-rules', level: 12 }
 export const TOPIC_RULES: FormatFeature = { name: 'topic-rules', level: 12 }
@@ -30,6 +31,7 @@ export const RELEASE: Release = {
     'catalogue',
     'client-pull-quotas',
     'consumer-protocol',
+    'deleted-letters',
     'early-times',
     'hashed-users',
     'held-records',

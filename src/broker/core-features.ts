@@ -19,6 +19,7 @@ type CoreFeatureParts = ConstructorParameters<typeof LeftoverSweeper>[0] &
     readonly starts: StartOffsets
     readonly retention: RetentionParts
     readonly tableCopies: TableCopies
+    readonly views: { readonly deletedLetters: BrokerFeature }
   } & Record<'mappings' | 'offsetChanges' | 'alerts' | 'ownAlerts', StoredTable> &
   Record<
     'tierState' | 'closingQueues' | 'timers' | 'dedup' | 'lateReaders' | 'confirmations',
@@ -46,6 +47,7 @@ export function coreFeatures(broker: CoreFeatureParts): BrokerFeature[] {
     retention.startMover,
     retention.carryForward,
     offsetsAheadFeature(broker),
+    broker.views.deletedLetters,
     timestampTypeFeature(broker),
     systemTopicsFeature(broker),
     broker.closingQueues,

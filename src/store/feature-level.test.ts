@@ -164,7 +164,15 @@ describe('FeatureLevel', () => {
       9: ['tiered'],
       10: ['jms'],
       11: ['held-records', 'temporary-names'],
-      12: ['local-topics', 'unified-rights', 'queue-rules', 'topic-rules', 'undecided-runs', 'wide-offsets'],
+      12: [
+        'deleted-letters',
+        'local-topics',
+        'unified-rights',
+        'queue-rules',
+        'topic-rules',
+        'undecided-runs',
+        'wide-offsets',
+      ],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

@@ -72,6 +72,14 @@ export const tasks: Checks = {
     await visitor.click('Close')
     await visitor.panel('Dead letters').getByText('Redriven', { exact: true }).nth(24).waitFor()
     await visitor.screenshot('redrive-dead-letters')
+    await visitor.click('Delete', visitor.rows('Dead letters', 'Redriven').first())
+    await visitor.fill({ 'Type ledger to confirm': 'ledger' })
+    await visitor.click('Preview')
+    await visitor.sees('Messages that are lost: 1.')
+    await visitor.click('Delete')
+    await visitor.sees('Deleted: 1.')
+    await visitor.click('Close')
+    await eventually(async () => assert.equal(await visitor.rows('Dead letters', 'Redriven').count(), 24))
   },
 
   async 'rescue-backlog'({ visitor, scene }) {

@@ -46,6 +46,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'local-topics': 12,
   'wide-offsets': 12,
   'unified-rights': 12,
+  'deleted-letters': 12,
 }
 
 /** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
@@ -160,6 +161,12 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     const cli = new TestCli(broker)
     cli.credentials = ROOT
     await cli.json('acl', 'grant', 'Role:shop', 'Queue:jobs', 'Pub')
+  },
+  'deleted-letters': async (broker) => {
+    const cli = new TestCli(broker)
+    await cli.json('topic', 'create', '%DLQ%billing')
+    await eventually(() => cli.json('message', 'send', '%DLQ%billing', 'letter'))
+    await cli.json('dlq', 'delete', 'billing', '--max', '1', '--yes')
   },
   'wide-offsets': async (broker) => {
     await produceSingly(broker, Date.now())

@@ -489,7 +489,6 @@ export const chinese = {
   'Received: {count}. Left out: {dropped}.': '已接收 {count} 条，略过 {dropped} 条。',
   Redelivered: '重新投递',
   Redrive: '重投',
-  'Delete all': '全部删除',
   'Delete all that match': '删除全部查询结果',
   'Delete dead letters of {name}': '删除 {name} 的死信',
   'Deleted: {count}.': '已删除：{count}。',

@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import {
   type BrokerAddress,
@@ -201,7 +201,8 @@ async function messagesIn(cluster: Cluster, topic: string, where: BrokerChoice):
   let count = 0
   for (const { address } of await cluster.readableBrokers(where)) {
     if (!(await cluster.topicConfig(address, topic))) continue
-    const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+    const { body, extFields } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+    count -= Number(extFields[DELETED_COUNT] ?? 0)
     for (const { minOffset, maxOffset } of decodeTopicStats(body).offsetTable.values())
       count += maxOffset - minOffset
   }

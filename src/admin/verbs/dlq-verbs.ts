@@ -172,7 +172,7 @@ const redriveVerb = verb('dlq', 'redrive', {
 const deleteVerb: Verb = withVariants(
   deletion('dlq', 'delete', {
     isMissing: ({ code }) => code === 'notFound',
-    about: 'delete dead letters: selected ones of a queue, or all of a group',
+    about: 'delete selected or all dead letters of a group, or in a queue',
     options: {
       ...deadLetterOptions,
       max: optionalInteger(COUNT_RANGE, 'maximum number of dead letters to delete'),
@@ -186,15 +186,17 @@ const deleteVerb: Verb = withVariants(
       return preview.kind === 'done' ? String(preview.text) : ''
     },
     api: { changes: true, record: 'DeletedLetters' },
-    mcp: { about: 'Deletes selected dead letters of a queue, or all of a group. This cannot be undone.' },
+    mcp: { about: 'Deletes selected or all dead letters of a group, or in a queue. This cannot be undone.' },
     async run(context, { dryRun, group, ...selection }) {
-      if (Object.values(selection).some((value) => value !== undefined))
-        throw new ClientError(
-          'invalidParameter',
-          'The dead letters of a group are in a log, so they can only be deleted all at once. Remove the selection.',
-        )
+      const choice = deadLetterFilterOf(context, {
+        ...selection,
+        group,
+        max: selection.max ?? COUNT_RANGE.max,
+      })
       const code = dryRun ? RequestCode.TERN_PREVIEW_PURGE : RequestCode.TERN_PURGE_TOPIC
-      const messages = (await requestPurge(context, code, dlqTopicOf(group)).catch(allowMissingTopic)) ?? 0
+      const messages = Object.values(selection).some((value) => value !== undefined)
+        ? await deleteSelected(context, choice, dryRun)
+        : ((await requestPurge(context, code, dlqTopicOf(group)).catch(allowMissingTopic)) ?? 0)
       if (messages === 0) await assertGroupExists(context.cluster, group, {})
       const action = dryRun ? 'This deletes' : 'Deleted'
       return done(`${action} ${countText(messages, 'dead letter')} of group ${group}.`, { messages })
@@ -255,6 +257,31 @@ async function queueRowsOf(context: VerbContext, broker: BrokerAddress): Promise
     context.warn(`the queues of ${broker.brokerName} are missing: ${error.message}`)
     return []
   }
+}
+
+/** Deletes the selected dead letters of a group, or only counts them. @returns their number */
+async function deleteSelected(
+  context: VerbContext,
+  choice: DeadLetterFilter,
+  isDryRun: boolean,
+): Promise<number> {
+  const failover = new Failover(context)
+  let count = 0
+  for await (const { messages, place } of readDeadLetters(context, choice, failover, () => count)) {
+    const { queueId, topic } = place.queue
+    const body = Buffer.from(JSON.stringify({ offsets: messages.map(({ queueOffset }) => queueOffset) }))
+    const request = (): Promise<unknown> =>
+      context.cluster.broker(place.address, RequestCode.TERN_DELETE_GROUP_LETTERS, { topic, queueId }, body)
+    const isDone =
+      isDryRun ||
+      (await failover.run(place, request).catch((error: unknown) => {
+        if (count > 0) context.warn(`${countText(count, 'dead letter')} had been deleted before the failure`)
+        throw error
+      }))
+    if (isDone) count += messages.length
+  }
+  if (context.signal.aborted) context.warn('The command was interrupted. Run it again for the rest.')
+  return count
 }
 
 /** Yields the selected dead letters in small batches. */

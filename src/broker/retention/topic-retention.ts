@@ -10,6 +10,7 @@ import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../tables/metadata/topic-table.ts'
 import { shownSettings } from '../tables/tier/local-topics.ts'
+import type { DeletedLetters } from '../topics/view/deleted-letters.ts'
 import { ADOPTABLE, DELETED_RECORDS } from './retention-rule.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
@@ -46,6 +47,7 @@ interface TopicRetentionParts {
   readonly topics: TopicTable
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
+  readonly views: { readonly deletedLetters: DeletedLetters }
 }
 
 /**
@@ -72,6 +74,7 @@ export class TopicRetention {
 
   /** Whether a message is deleted for all readers. The store has it until its space is freed. */
   isDeleted(message: Pick<RecordScan, 'queueId' | 'queueOffset' | 'topic'>): boolean {
+    if (this.#parts.views.deletedLetters.has(message, message.queueOffset)) return true
     return message.queueOffset < this.#parts.starts.of(message) && this.hasOneScope(message.topic)
   }
 

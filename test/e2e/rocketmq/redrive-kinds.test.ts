@@ -156,7 +156,6 @@ describe('a redrive to the group', () => {
     assert.deepEqual(await cli.json('dlq', 'summary'), [
       { group: 'billing', deadLetters: 2, deadLettersOpen: 2 },
     ])
-    assert.match((await cli.run('dlq', 'delete', 'billing', '--grep', 'b', '--yes')).error, /all at once/)
     assert.match((await cli.run('dlq', 'redrive', 'billing', '--grep', '')).error, /must not be empty/)
     assert.match((await cli.run('dlq', 'delete', 'billing', '--dry-run')).out, /This deletes 2 dead letters/)
     assert.equal(await found(), 'ab')

@@ -79,6 +79,10 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
   })
   await new Promise((resolve, reject) => void filtering.run(resolve).catch(reject))
   await filtering.close()
+  const letters = { topic: `%DLQ%letters-${round}`, queueId: '0' }
+  await client.admin.createTopic({ topic: letters.topic, queueCount: 1 })
+  await client.producer().send({ topic: letters.topic, body: 'deleted alone' })
+  await ask(RequestCode.TERN_DELETE_GROUP_LETTERS, letters, fastJsonBytes({ offsets: [0] }))
   await client.admin.createTopic({ topic: 'Gone', queueCount: 1 })
   await client.producer().send({ topic: 'Gone', body: 'deleted with its topic' })
   await ask(RequestCode.DELETE_TOPIC_IN_BROKER, { topic: 'Gone' })

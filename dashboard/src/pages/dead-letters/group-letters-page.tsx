@@ -61,11 +61,7 @@ export function Letters(source: Source): ReactNode {
   const actions = (
     <>
       <RedriveButton source={source} selection={search} label={t('Redrive all that match')} />
-      {isGroup ? (
-        <DeleteLettersButton source={source} label={t('Delete all')} />
-      ) : (
-        <DeleteLettersButton source={source} selection={search} label={t('Delete all that match')} />
-      )}
+      <DeleteLettersButton source={source} selection={search} label={t('Delete all that match')} />
       <ExportLinks verb="dlq list" input={{ ...input, max: EXPORTED_MAX }} />
     </>
   )
@@ -123,12 +119,7 @@ function QueuedRows({
             [t('Exchange'), row.exchange],
             [t('Routing key'), row.routingKey],
           ],
-          ({ id }) => (
-            <>
-              <RedriveButton source={source} selection={{ id }} />
-              <DeleteLettersButton source={source} selection={{ id }} />
-            </>
-          ),
+          ({ id }) => actionsOf(source, id),
         ),
       ]}
     />
@@ -159,10 +150,19 @@ function LetterRows({
         {
           title: t('Actions'),
           kind: 'actions',
-          cell: ({ offsetId }) => <RedriveButton source={{ name: group }} selection={{ id: offsetId }} />,
+          cell: ({ offsetId }) => actionsOf({ name: group }, offsetId),
         },
       ]}
     />
+  )
+}
+
+function actionsOf(source: Source, id: string): ReactNode {
+  return (
+    <>
+      <RedriveButton source={source} selection={{ id }} />
+      <DeleteLettersButton source={source} selection={{ id }} />
+    </>
   )
 }
 

@@ -1,6 +1,7 @@
 import { messageOf } from '../../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../../client/client-error.ts'
 import type { PartitionLocation } from '../../../protocol/catalogue/partition-map.ts'
+import { DELETED_COUNT, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { reasonOf } from '../../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
@@ -351,12 +352,15 @@ async function* pullBatches(
   failover: Failover,
 ): AsyncGenerator<DeadLetterBatch> {
   let hasWarned = false
-  for (const { reader, end } of queues)
+  for (const { reader, end } of queues) {
+    let [skipped, deleted]: [number, number?] = [0]
     while (reader.offset < end) {
       const from = reader.offset
       const pulled = (await failover.run(reader, () => reader.next(LETTERS_PER_PULL))) ?? []
       const messages = pulled.filter(({ queueOffset }) => queueOffset < end)
-      if (!hasWarned && from + messages.length < Math.min(reader.offset, end)) {
+      skipped += Math.min(reader.offset, end) - from - messages.length
+      if (skipped > 0) deleted ??= await failover.run(reader, () => deletedCountAt(context.cluster, reader))
+      if (!hasWarned && skipped > (deleted ?? 0)) {
         hasWarned = true
         context.warn(
           'some dead letters are left out: a policy hides them, or they are damaged or have expired',
@@ -365,6 +369,21 @@ async function* pullBatches(
       if (pulled.length === 0) break
       yield { messages, place: reader }
     }
+  }
+}
+
+/** The number of a broker's dead letters that were deleted one by one. 0 if the user may not ask. */
+async function deletedCountAt(
+  cluster: Cluster,
+  { address, queue: { topic } }: QueueLocation,
+): Promise<number> {
+  try {
+    const { extFields } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+    return Number(extFields[DELETED_COUNT] ?? 0)
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'noPermission') return 0
+    throw error
+  }
 }
 
 /** Whether a dead letter matches all fields of the filter. */

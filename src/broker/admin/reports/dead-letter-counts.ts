@@ -24,8 +24,8 @@ interface GroupDeadLetters {
   /** By queue id: the offset of the first dead letter that has not been checked for a redriven copy. */
   readonly ends: Map<number, number>
   open: number
-  /** Sum of the dead-letter queues' start offsets at the last sweep. A change shows that letters were deleted. */
-  sweptStarts: number
+  /** The number of expired and deleted letters at the last sweep. */
+  sweptCount: number
   /** Whether a search for redriven copies has gone through all the group's dead letters once. */
   isSearched: boolean
   /** Number of imports seen when the search for redriven copies last restarted. A later import restarts it. */
@@ -65,7 +65,7 @@ export class DeadLetterCounts {
     const { store, topics } = this.#broker
     const topic = topics.get(dlqTopicOf(group))
     const views = topic ? this.#viewsOf(topic) : []
-    const all = views.reduce((sum, { end, start }) => sum + end - start, 0)
+    const all = views.reduce((sum, view) => sum + countFrom(view), 0)
     if (!topic || all === 0) return { all, open: 0 }
     // A slave is not notified of redriven copies, so it cannot count open dead letters.
     if (topics.isCopy || !store.index) return { all, open: undefined }
@@ -74,7 +74,7 @@ export class DeadLetterCounts {
       topic,
       ends: new Map(),
       open: 0,
-      sweptStarts: sumOfStartOffsets(views),
+      sweptCount: goneCountOf(views),
       isSearched: false,
       importCount: this.#importCount,
       search: undefined,
@@ -85,10 +85,7 @@ export class DeadLetterCounts {
       letters.isSearched = false
       letters.importCount = this.#importCount
     }
-    if (
-      !letters.search &&
-      (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== sumOfStartOffsets(views))
-    ) {
+    if (!letters.search && (this.#uncheckedOf(letters) > 0 || letters.sweptCount !== goneCountOf(views))) {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)
     }
@@ -112,10 +109,7 @@ export class DeadLetterCounts {
   }
 
   #uncheckedOf({ ends, topic }: GroupDeadLetters): number {
-    return this.#viewsOf(topic).reduce(
-      (sum, { end, queue, start }) => sum + end - Math.max(ends.get(queue.queueId) ?? 0, start),
-      0,
-    )
+    return this.#viewsOf(topic).reduce((sum, view) => sum + countFrom(view, ends.get(view.queue.queueId)), 0)
   }
 
   #waitFor(search: Promise<void>): Promise<void> {
@@ -155,21 +149,26 @@ export class DeadLetterCounts {
     }
   }
 
-  /** Forgets dead letters that have expired, or whose topic was deleted. */
+  /** Forgets dead letters that have expired or were deleted. */
   async #sweep(asked: GroupDeadLetters, slices: ReportSlices): Promise<void> {
     const { views } = this.#broker
-    const starts = sumOfStartOffsets(this.#viewsOf(asked.topic))
-    if (starts === asked.sweptStarts && this.#notRedriven.size < NOT_REDRIVEN_MAX) return
+    const gone = goneCountOf(this.#viewsOf(asked.topic))
+    if (gone === asked.sweptCount && this.#notRedriven.size < NOT_REDRIVEN_MAX) return
     for (const [physicalOffset, { letters, offset, queue }] of this.#notRedriven) {
       if (slices.isDue()) await slices.pause()
-      if (letters.topic.isDeleted || offset < views.of(queue, 'log').start)
+      if (
+        letters.topic.isDeleted ||
+        offset < views.of(queue, 'log').start ||
+        views.deletedLetters.has(queue, offset)
+      )
         this.#removeOpenLetter(physicalOffset)
     }
-    asked.sweptStarts = starts
+    asked.sweptCount = gone
   }
 
   async #checkForRedrivenCopy(group: string, letter: OpenLetter, physicalOffset: number): Promise<void> {
-    const { messages, retryOwners, store, topics } = this.#broker
+    const { messages, retryOwners, store, topics, views } = this.#broker
+    if (views.deletedLetters.has(letter.queue, letter.offset)) return
     // Count the dead letter as not redriven first, so that a copy that arrives during the search corrects the count.
     if (!this.#notRedriven.has(physicalOffset)) letter.letters.open++
     this.#notRedriven.set(physicalOffset, letter)
@@ -217,8 +216,12 @@ export class DeadLetterCounts {
   }
 }
 
-function sumOfStartOffsets(views: readonly QueueView[]): number {
-  return views.reduce((sum, { start }) => sum + start, 0)
+function countFrom(view: QueueView, from = 0): number {
+  return view.end - Math.max(from, view.start) - view.deletedCount(from)
+}
+
+function goneCountOf(views: readonly QueueView[]): number {
+  return views.reduce((sum, view) => sum + view.start + view.deletedCount(), 0)
 }
 
 /** Returns the log offset in an offset message id: its last 16 hex digits. NaN for other texts. */

@@ -6,6 +6,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { TimeBoundary } from '../../../store/read/async-lookup.ts'
 import type { MessageReader } from '../../../store/read/message-reader.ts'
 import type { ReadRequest, ReadStatus } from '../../../store/read/read-request.ts'
+import type { DeletedLetters } from './deleted-letters.ts'
 import { whenReadable } from './held-reads.ts'
 import type { LoadedBlocks } from './loaded-blocks.ts'
 import {
@@ -16,6 +17,8 @@ import {
   type SourceRange,
 } from './queue-source.ts'
 import type { RemoteLoads } from './remote-loads.ts'
+
+const NO_RECORDS = Buffer.alloc(0)
 
 // Re-exported, so that gateways need not import the store.
 export type { ConsumeQueue }
@@ -48,6 +51,7 @@ export interface ViewParts {
   readonly transactions: TransactionResults
   /** Each queue's start offset for readers to whom the topic's own retention applies. */
   readonly topicStarts: { of(queue: TopicQueue): number }
+  readonly deletedLetters: DeletedLetters
   /** Whether a topic's retention and start offsets apply to all readers, whatever their protocol. */
   readonly hasOneScope: (topic: string) => boolean
   /** The sources that each scope reads, oldest records first. The local log follows the last source. */
@@ -149,14 +153,21 @@ export class QueueView {
     return Math.max(this.end - this.next(from), 0)
   }
 
+  /** Number of offsets from `from` on whose dead letters were deleted one by one. */
+  deletedCount(from = 0): number {
+    return this.#parts.deletedLetters.countFrom(this.queue, Math.max(from, this.start))
+  }
+
   /**
    * Reads from one source, or from the local log. After the status `loading`, call `into.load` at once, and then
    * read again from `into.nextBeginOffset`.
    * @param end at most the `maxOffset` of the queue. Default: that of the view
    */
   read(request: ReadRequest, into: MessageReader, end?: number): ReadStatus {
-    const { sources, store, transactions } = this.#parts
+    const { deletedLetters, sources, store, transactions } = this.#parts
     if (store.copyRule?.holdsReads) return this.#readWhenUnblocked(request, into)
+    const gap = deletedLetters.rangeFrom(this.queue, request.queueOffset)
+    if (gap) return this.#readAround(gap, request, into, end ?? this.end)
     // Fast path: most pulls and pops see the queue exactly as the store has it.
     const isPlain = this.#scope() === 'log' && sources.log.length === 0 && transactions.isUnused
     return isPlain ? into.read(this.queue, request, end) : this.#read(request, into, end ?? this.end)
@@ -164,6 +175,22 @@ export class QueueView {
 
   #readWhenUnblocked(request: ReadRequest, into: MessageReader): ReadStatus {
     return into.readBlock(() => whenReadable(this.#parts.store), request, this)
+  }
+
+  /** Reads the records before a range of deleted ones, or skips that range. */
+  #readAround(
+    gap: { from: number; end: number },
+    request: ReadRequest,
+    into: MessageReader,
+    end: number,
+  ): ReadStatus {
+    const [{ queueOffset }, { start }] = [request, this]
+    if (queueOffset < start || queueOffset >= end) return this.#read(request, into, end)
+    if (queueOffset >= gap.from)
+      return into.readBlock({ records: NO_RECORDS, next: gap.end }, request, { start, end })
+    const status = this.#read(request, into, Math.min(gap.from, end))
+    into.maxOffset = end
+    return status
   }
 
   #read(request: ReadRequest, into: MessageReader, end: number): ReadStatus {

@@ -1,12 +1,13 @@
 import { isPrivateTopic } from '../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import { DeletedLetters } from './deleted-letters.ts'
 import { LoadedBlocks } from './loaded-blocks.ts'
 import type { QueueSource, RetentionScope } from './queue-source.ts'
 import { type Isolation, QueueView, type ViewParts, type ViewScope } from './queue-view.ts'
 import { RangeReader } from './range-reader.ts'
 
-interface QueueViewsParts extends Omit<ViewParts, 'blocks' | 'sources'> {
+interface QueueViewsParts extends Omit<ViewParts, 'blocks' | 'deletedLetters' | 'sources'> {
   /** The sources of records that the local log no longer has, those with the oldest records first. */
   readonly sources: readonly QueueSource[]
   /** Returns the retention scope of the protocol that uses a group; undefined if the protocol is not determined. */
@@ -18,6 +19,7 @@ interface QueueViewsParts extends Omit<ViewParts, 'blocks' | 'sources'> {
 /** Creates the views through which all protocols and commands read queues (src/broker/README.md). */
 export class QueueViews {
   readonly ranges: RangeReader
+  readonly deletedLetters: DeletedLetters
   readonly scopeOf: QueueViewsParts['scopeOf']
   readonly #isLocked: QueueViewsParts['isLocked']
   readonly #parts: ViewParts
@@ -25,11 +27,12 @@ export class QueueViews {
 
   constructor({ isLocked, scopeOf, sources, store, ...shared }: QueueViewsParts) {
     this.ranges = new RangeReader(store)
+    this.deletedLetters = new DeletedLetters(store)
     this.#isLocked = isLocked
     this.scopeOf = scopeOf
     for (const source of sources) this.addSource(source)
     const blocks = new LoadedBlocks(store.clock)
-    this.#parts = { ...shared, store, sources: this.#sources, blocks }
+    this.#parts = { ...shared, store, sources: this.#sources, blocks, deletedLetters: this.deletedLetters }
   }
 
   /** Adds a source between the others and the local log. Call it before the broker serves clients. */

@@ -25,6 +25,7 @@ import { isValidPermission } from '../../../../protocol/model/permission.ts'
 import { physicalQueueCount, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
 import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** Topics per page of the end offset report. Small enough to respond in time, even if all queues must be opened. */
@@ -152,12 +153,37 @@ export class TopicAdmin {
       const queue = topic.isDeleted ? undefined : existing(queueId)
       if (queue) {
         ends.set(queueId, queue.maxOffset)
-        count += Math.max(queue.maxOffset - views.of(queue, 'topic').start, 0)
+        const view = views.of(queue, 'topic')
+        count += Math.max(queue.maxOffset - view.start - view.deletedCount(), 0)
       }
       yield
     }
     if (!isPreview && !topic.isDeleted) topicRetention.deleteRecords(name, ends)
     return count
+  }
+
+  /**
+   * Deletes single dead letters for all readers. @returns the number of those that had not been deleted before
+   * @throws MqError topicNotExist, invalidParameter; as `DeletedLetters.add`
+   */
+  deleteLetters(queue: TopicQueue, offsets: readonly number[]): number {
+    const { topics, views } = this.#broker
+    const view = isDlqTopic(topics.require(queue.topic).name) ? views.at(queue, 'all') : undefined
+    if (!view || offsets.some((offset) => offset < 0 || offset >= view.end))
+      throw new MqError(
+        'invalidParameter',
+        `queue ${queue.queueId} of ${queue.topic} has no such dead letters`,
+      )
+    const before = view.deletedCount()
+    views.deletedLetters.add(queue, offsets, view.start)
+    return view.deletedCount() - before
+  }
+
+  /** The number of a topic's offsets whose dead letters were deleted one by one. */
+  deletedLetterCount(topic: string): number {
+    const { store, views } = this.#broker
+    const queues = isDlqTopic(topic) ? store.queues.allOf(topic) : []
+    return queues.reduce((sum, queue) => sum + views.of(queue).deletedCount(), 0)
   }
 
   /**

@@ -23,7 +23,7 @@ import {
   WITH_KAFKA,
 } from '../../../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
-import { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import { JsonFields, readInteger } from '../../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../../protocol/model/attributes.ts'
 import {
   EXPLICIT_VALUES_FIELD,
@@ -55,6 +55,7 @@ export const topicRequests = {
   UPDATE_AND_CREATE_STATIC_TOPIC: asChange(onTopic('topic', 'Create')),
   DELETE_TOPIC_IN_BROKER: asLocalChange(onTopic('topic', 'Delete')),
   TERN_PURGE_TOPIC: asChange(onTopic('topic', 'Delete')),
+  TERN_DELETE_GROUP_LETTERS: asChange(onTopic('topic', 'Delete')),
   TERN_PREVIEW_PURGE: asQuery(onTopic('topic', 'Delete'), { audit: 'lookups' }),
   GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
   TERN_GET_PARTITIONS: asQuery(onTopic('topic', 'Get', 'Pub', 'Sub'), { audit: 'lookups' }),
@@ -69,11 +70,6 @@ export const topicRequests = {
 /** Topic requests of admin tools (docs/protocol/requests.md#administration). */
 export function topicHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const admin = new TopicAdmin(broker)
-  const purge = (isPreview: boolean): ReturnType<typeof inSteps> =>
-    inSteps(broker, function* (request) {
-      const count = yield* admin.purging(request.text('topic'), isPreview)
-      return { extFields: { [DELETED_COUNT]: String(count) } }
-    })
   return {
     [RequestCode.UPDATE_AND_CREATE_TOPIC]: inSteps(broker, function* (request) {
       const stated = request.optionalText(EXPLICIT_VALUES_FIELD)?.split(',')
@@ -104,8 +100,7 @@ export function topicHandlers(broker: Broker, senders: SenderPermissions): Handl
       const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
       return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },
-    [RequestCode.TERN_PURGE_TOPIC]: purge(false),
-    [RequestCode.TERN_PREVIEW_PURGE]: purge(true),
+    ...purgeHandlers(broker, admin),
     ...tableHandler(broker, senders),
     [RequestCode.GET_TOPIC_CONFIG]: (request) => configResponse(broker, request),
     [RequestCode.TERN_GET_PARTITIONS]: (request) => {
@@ -116,7 +111,9 @@ export function topicHandlers(broker: Broker, senders: SenderPermissions): Handl
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => {
       const stats = await admin.stats(request.text('topic'))
       const words = { entries: 'queues', advice: 'ask for the offsets of single queues' }
-      return { body: await tableBody(topicStatsJson(stats), broker.host.clock, words) }
+      const deleted = admin.deletedLetterCount(request.text('topic'))
+      const body = await tableBody(topicStatsJson(stats), broker.host.clock, words)
+      return deleted > 0 ? { body, extFields: { [DELETED_COUNT]: String(deleted) } } : { body }
     },
     [RequestCode.TERN_GET_TOPIC_ENDS]: async (request) => {
       const ends = new TopicEndsWriter()
@@ -137,6 +134,23 @@ export function topicHandlers(broker: Broker, senders: SenderPermissions): Handl
       const topics = await admin.deleteUnusedQueues()
       broker.host.log.info({ topics }, 'deleted queues of topics that no longer exist')
       return { extFields: { [DELETED_COUNT]: String(topics.length) } }
+    },
+  }
+}
+
+function purgeHandlers(broker: Broker, admin: TopicAdmin): HandlersByCode {
+  const purge = (isPreview: boolean): ReturnType<typeof inSteps> =>
+    inSteps(broker, function* (request) {
+      const count = yield* admin.purging(request.text('topic'), isPreview)
+      return { extFields: { [DELETED_COUNT]: String(count) } }
+    })
+  return {
+    [RequestCode.TERN_PURGE_TOPIC]: purge(false),
+    [RequestCode.TERN_PREVIEW_PURGE]: purge(true),
+    [RequestCode.TERN_DELETE_GROUP_LETTERS]: (request) => {
+      const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
+      const offsets = JsonFields.ofBody(request.body, 'dead letters').list('offsets', readInteger)
+      return { extFields: { [DELETED_COUNT]: String(admin.deleteLetters(queue, offsets)) } }
     },
   }
 }
