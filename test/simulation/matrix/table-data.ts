@@ -79,6 +79,15 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
   })
   await new Promise((resolve, reject) => void filtering.run(resolve).catch(reject))
   await filtering.close()
+  await deleteSome(client, ask, round)
+}
+
+/** Deletes a single dead letter, and a topic. */
+async function deleteSome(
+  client: Client,
+  ask: (code: number, fields: Record<string, string>, body?: Buffer) => Promise<unknown>,
+  round: number,
+): Promise<void> {
   const letters = { topic: `%DLQ%letters-${round}`, queueId: '0' }
   await client.admin.createTopic({ topic: letters.topic, queueCount: 1 })
   await client.producer().send({ topic: letters.topic, body: 'deleted alone' })
