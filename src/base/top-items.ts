@@ -16,6 +16,11 @@ export class TopItems<Item> {
     return this.#items
   }
 
+  /** The rank that an item must exceed to be among the highest. */
+  get rankMin(): number {
+    return this.#rankMin
+  }
+
   /** Whether the item can be among the highest. */
   wants(item: Item): boolean {
     return this.#rankOf(item) > this.#rankMin

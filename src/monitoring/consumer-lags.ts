@@ -2,7 +2,7 @@ import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/topics/offsets/consumer-offsets.ts'
-import { groupExists, isLagKnown, isSubscribed, lagIn } from '../broker/topics/offsets/unread.ts'
+import { groupExists, isLagKnown, isSubscribed, shownLagIn } from '../broker/topics/offsets/unread.ts'
 import { ownLagIn } from '../broker/topics/retries/retry-lags.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
 import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
@@ -57,9 +57,8 @@ class LagCalculation {
   }
 
   /** Whether a group still consumes a topic. After unsubscribing, it keeps its offsets but has no lag there. */
-  #isConsumed({ group, offsets, topic }: GroupTopicState): boolean {
-    if (offsets.length === 0 || !this.#broker.topics.get(topic) || !groupExists(this.#broker, group))
-      return false
+  #isConsumed({ group, hasBegun, topic }: GroupTopicState): boolean {
+    if (!hasBegun || !this.#broker.topics.get(topic) || !groupExists(this.#broker, group)) return false
     // Always count retry topics, because consumers that pop do not subscribe to them.
     return isRetryTopic(topic) || isSubscribed(this.#broker, group, topic)
   }
@@ -94,7 +93,7 @@ class LagCalculation {
       if (this.#slices.isDue()) await this.#slices.pause()
       const queue = isLagKnown(this.#broker, offsets, queueId) ? existing(queueId) : undefined
       if (!queue) continue
-      const all = lagIn(this.#broker, offsets, queue)
+      const all = shownLagIn(this.#broker, offsets, queue)
       const counting = ownLagIn(this.#broker, offsets.group, queue, all)
       const unread = counting ? await counting : { lag: all, next: queue.maxOffset - all }
       addQueue(lag, offsets, queue, unread)

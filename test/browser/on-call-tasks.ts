@@ -121,7 +121,7 @@ async function overview(visitor: Visitor): Promise<void> {
   await visitor.rows('Largest on disk').first().filter({ hasText: 'invoices' }).waitFor()
   await visitor.sees('Connections keep taking over the session twin. Takeovers: 6.')
   await visitor.click('Open the exchange')
-  await main.filter({ hasText: /Unroutable\s*10/ }).waitFor()
+  await main.filter({ hasText: /Unroutable\s*10\s*Unroutable per second\s*\d/ }).waitFor()
   await visitor.examine('on-call-exchange')
   await visitor.visit('pending')
   for (const panel of ['Pending messages', 'Due next'])
@@ -155,6 +155,10 @@ async function clients(visitor: Visitor): Promise<void> {
   await visitor.rows(CLIENTS, /^pump-7Consumer.*Session pump-7.*MQTT 3\.1\.1/).waitFor()
   await visitor.rows(CLIENTS, /^printer@.*Consumer.*Queue labels.*STOMP 1\.2/).waitFor()
   await visitor.examine('on-call-clients')
+  await visitor.fill({ 'Name, user, .*': 'PUMP' })
+  await visitor.click('Search')
+  await visitor.rows(CLIENTS, /^printer@/).waitFor({ state: 'hidden' })
+  await visitor.rows(CLIENTS, /^pump-7/).waitFor()
 }
 
 async function stuckConsumers(visitor: Visitor): Promise<void> {

@@ -1,14 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { Client as StompClient } from '@stomp/stompjs'
 import { type ConfirmChannel, connect, type Message } from 'amqplib'
 import kafkajs from 'kafkajs'
 import { connectAsync, type MqttClient } from 'mqtt'
+import rhea from 'rhea'
+import { WebSocket } from 'ws'
+import { endpointOf } from '#ternmq/base/written/address.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import { keyOf } from '#ternmq/modules/amqp/model/jms-message/destination.ts'
+import { TestOpenWireClient } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
-import { until } from '../harness/eventually.ts'
+import { dial } from '../gateways/drivers/driver.ts'
+import { eventually, until } from '../harness/eventually.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 import { Operator } from './operator.ts'
@@ -93,6 +99,18 @@ describe('the overview', () => {
     assert.match(top, /^queue invoices .* 6$/m)
     // 3 in the topic, 7 and the dead letter in queues, and 2 by MQTT
     assert.deepEqual(await cli.sees('broker summary', 'inTotal', 'outTotal'), ['13 1'])
+  })
+
+  it('adds up the sessions that are too small for its rows', async (t) => {
+    const { cli, device } = await start(t)
+    for (let index = 0; index < 30; index++) {
+      const lamp = await device(`lamp-${index}`)
+      await lamp.subscribeAsync(['all', `own/${index}`], { qos: 1 })
+      await lamp.endAsync()
+    }
+    await cli.does('mqtt send all x', 'mqtt send own/7 x', 'mqtt send own/7 x', 'mqtt send own/23 large')
+    assert.deepEqual(await cli.sees('status --max 1', 'backlog', 'bytes'), ['33 37'])
+    assert.deepEqual(await cli.sees('cluster overview --max 1', 'name'), ['lamp-7', 'lamp-23'])
   })
 
   it('finds all kinds by name, and has only the groups of a broker without the report', async (t) => {
@@ -248,6 +266,27 @@ it('the lists of delays name the exchange of a delayed AMQP message', async (t) 
   assert.deepEqual(await cli.sees('delay list', 'exchange', 'vhost'), ['later /'])
 })
 
+it('sessions and exchanges have rates [sweep]', async (t) => {
+  const { channel: open, cli, device } = await start(t)
+  const [channel, lamp, pump] = [await open('shop'), await device('lamp'), await device('pump')]
+  await lamp.subscribeAsync('set', { qos: 1 })
+  /** Shows a rate only as its sign, because the test cannot place its messages in one interval. */
+  const signs = async (command: string, name: string, ...rates: string[]): Promise<string> =>
+    (await cli.sees(command, name, ...rates)).map((row) => row.replaceAll(/ [\d.]*[1-9][\d.]*/g, ' +')).join()
+  await eventually(async () => {
+    await pump.publishAsync('set', 'on', { qos: 1 })
+    channel.publish('amq.direct', 'typo', Buffer.from('x'))
+    await fill(channel, (await channel.assertQueue('jobs')).queue, 1)
+    const rates = ['inPerSecond', 'outPerSecond']
+    assert.equal(await signs('session list --sort inPerSecond', 'session', ...rates), 'pump + 0,lamp 0 +')
+    assert.equal(
+      await signs('exchange list --contains amq.d', 'exchange', 'inPerSecond', 'unroutablePerSecond'),
+      'amq.default + 0,amq.direct + +',
+    )
+    assert.match(await signs('cluster overview', 'name', ...rates), /^(?=.*pump \+ 0)(?=.*lamp 0 \+)/)
+  })
+})
+
 it('a record from MQTT has the address of its device', async (t) => {
   const { cli, device } = await start(t)
   await cli.does('topic create plant --queues 1')
@@ -288,6 +327,48 @@ describe('problems', () => {
     assert.deepEqual(await problems(cli), [])
     await channel.cancel(consumerTag)
   })
+
+  /** Each starts a client named `hung` that takes messages from the queue `jobs`, and acknowledges none. */
+  const hungClients: Record<string, (system: TestSystem, t: TestContext) => Promise<void> | void> = {
+    'AMQP 1.0'(system) {
+      const connection = rhea
+        .create_container({ id: 'hung' })
+        .connect({ ...endpointOf(system.addressOf('amqp')), reconnect: false })
+      connection.on('disconnected', () => undefined).on('connection_error', () => undefined)
+      connection.open_receiver({ source: 'jobs', autoaccept: false, credit_window: 0 }).add_credit(2)
+    },
+    STOMP(system, t) {
+      const client: StompClient = new StompClient({
+        webSocketFactory: () => new WebSocket(`ws://${system.addressOf('stomp')}`, ['v12.stomp']),
+        connectHeaders: { 'client-id': 'hung' },
+        reconnectDelay: 0,
+        onConnect: () =>
+          client.subscribe('/queue/jobs', () => undefined, { ack: 'client', 'prefetch-count': '2' }),
+      })
+      client.activate()
+      t.after(() => client.deactivate({ force: true }))
+    },
+    async OpenWire(system) {
+      const client = new TestOpenWireClient(await dial(system.addressOf('openwire')), 'hung')
+      client.greet()
+      client.logIn({ clientId: 'hung' })
+      client.consume('jobs', { prefetch: 2 })
+    },
+  }
+  for (const [protocol, hang] of Object.entries(hungClients))
+    it(`name a stuck consumer of ${protocol}`, async (t) => {
+      const { channel: open, cli, system } = await start(t, { openwireListenPort: '0', stompListenPort: '0' })
+      const channel = await open('shop')
+      await channel.assertQueue('jobs')
+      await fill(channel, 'jobs', 5)
+      await hang(system, t)
+      await until(async () => (await channel.checkQueue('jobs')).messageCount === 3)
+      assert.deepEqual(await cli.sees('cluster problems'), [])
+      assert.match(
+        (await problems(cli, 'severity', 'kind', 'queueName', 'count', 'client')).join(),
+        /^critical stuckConsumer jobs 2 hung@\S+$/,
+      )
+    })
 
   it('are critical for a stuck single active consumer, but do not fail doctor [sweep]', async (t) => {
     const { channel: open, cli } = await start(t)

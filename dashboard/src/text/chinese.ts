@@ -38,6 +38,7 @@ export const chinese = {
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',
   'A reset has moved the group past it, or the group began after it.':
     '重置位点时跳过了此消息，或消费组从它之后才开始消费。',
+  'A search also finds the devices that a long list leaves out.': '列表过长时未列出的设备也可以搜索到。',
   'A super user may do everything.': '超级用户拥有全部权限。',
   'A time': '指定时间',
   'A user has one policy per resource. Saving replaces the present one, also a denial.':
@@ -367,6 +368,7 @@ export const chinese = {
   'None of these messages matches. The next page searches further.':
     '这一批消息都不符合条件。下一页会继续查找。',
   'Normal user': '普通用户',
+  'Name, user, address, group, protocol or library': '名称、用户、地址、组、协议或客户端库',
   'Name contains': '名称包含',
   'NameServer {address} does not respond.': 'NameServer {address} 无响应。',
   'None were found, but the dead letters of some groups are unknown.':
@@ -673,6 +675,7 @@ export const chinese = {
   'Use dark colours': '切换为深色',
   'Use light colours': '切换为浅色',
   Unroutable: '无法路由',
+  'Unroutable per second': '每秒无法路由',
   Uses: '使用',
   User: '用户',
   'Broker {broker} does not share the catalogue of its cluster.': 'Broker {broker} 未加入所在集群的目录。',

@@ -1,3 +1,4 @@
+import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Contradiction } from '../../protocol/body/consumer-connection.ts'
 import {
@@ -6,6 +7,7 @@ import {
   type GroupReport,
   type MemberReport,
   noBacklog,
+  noBacklogIn,
   type QueueBacklog,
   type ReportDetail,
   type TopicBacklog,
@@ -71,15 +73,14 @@ export function queuesOf({
 export function summaryOf(group: string, parts: readonly FromBroker<GroupReport>[]): GroupSummary {
   const reports = parts.map(({ report }) => report)
   const isBroadcasting = reports.some((report) => report.isBroadcasting)
+  const reported: TopicBacklog[] = []
+  for (const { topics } of reports) pushAll(reported, topics)
   // Ignore the backlog of a broadcasting group: a broker to which no member is connected can have stale offsets.
-  const all = reports
-    .flatMap(({ topics }) => topics)
-    .map((each) => (isBroadcasting ? { ...each, ...noBacklog() } : each))
-  const topics = byTopic(all.filter(({ topic }) => !isRetryTopic(topic)))
-  const total = noBacklog()
-  for (const each of topics) addBacklog(total, each)
-  const retryLag = sumOf(all.filter(({ topic }) => isRetryTopic(topic)).map(({ lag }) => lag))
-  const known = reports.flatMap(({ contradictions }) => (contradictions ? [contradictions] : []))
+  const all = isBroadcasting ? reported.map(({ topic }) => noBacklogIn(topic)) : reported
+  const [total, retries] = [noBacklog(), noBacklog()]
+  for (const each of all) addBacklog(isRetryTopic(each.topic) ? retries : total, each)
+  const topics = (reports.length === 1 ? all : byTopic(all)).filter(({ topic }) => !isRetryTopic(topic))
+  const known = reports.map(({ contradictions }) => contradictions).filter((list) => list !== undefined)
   const isOpenKnown = reports.every(({ deadLettersOpen }) => deadLettersOpen !== undefined)
   return {
     group,
@@ -89,7 +90,7 @@ export function summaryOf(group: string, parts: readonly FromBroker<GroupReport>
     isEnabled: reports.some(({ isEnabled }) => isEnabled === false) ? false : reports[0]?.isEnabled,
     isBroadcasting,
     outPerSecond: sumOf(reports.map(({ outPerSecond }) => outPerSecond)),
-    retryLag: retryLag ?? (total.lag === undefined ? undefined : 0),
+    retryLag: retries.lag ?? (total.lag === undefined ? undefined : 0),
     inFlight: sumOf(reports.map(({ inFlight }) => inFlight)),
     inFlightMs: maxOf(reports.map(({ inFlightMs }) => inFlightMs)),
     deadLetters: sumOf(reports.map(({ deadLetters }) => deadLetters)),

@@ -1,4 +1,5 @@
 import { decodeJsonReport } from '../../protocol/body/json-report.ts'
+import type { Backlog } from '../../protocol/body/reports.ts'
 import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import {
   DESTINATIONS_MAX,
@@ -80,7 +81,7 @@ export async function overviewOf(
   }
   // Select before topics get the backlog of their groups, which would list each backlog twice.
   const top = topOf([...groups, ...mergedDestinations(parts)], scope)
-  return { totals, top: top.map((each) => (each.kind === 'topic' ? withGroups(each, summaries) : each)) }
+  return { totals, top: withGroups(top, summaries) }
 }
 
 /** Selects the first `max` destinations for each figure, or the closest matches of a search. */
@@ -132,15 +133,32 @@ function stateOf({
 function destinationOfGroup(summary: GroupSummary): ClusterDestination {
   const { ageMs, contradictions, deadLetters, deadLettersOpen, group, lag, members, outPerSecond } = summary
   return {
-    ...{ kind: 'group', name: group, backlog: lag, ageMs, outPerSecond, consumers: members?.length },
+    kind: 'group',
+    name: group,
+    backlog: lag,
+    ageMs,
+    outPerSecond,
+    consumers: members?.length,
     deadLetters: deadLettersOpen ?? deadLetters,
     state: groupHealthOf(summary, STUCK_MS),
     hasContradiction: contradictions && contradictions.length > 0,
   }
 }
 
-function withGroups(topic: ClusterDestination, groups: readonly GroupSummary[]): ClusterDestination {
-  const backlogs = groups.flatMap(({ topics }) => topics.find((each) => each.topic === topic.name) ?? [])
-  const [backlog, ageMs] = [sumOf(backlogs.map(({ lag }) => lag)), maxOf(backlogs.map((each) => each.ageMs))]
-  return { ...topic, backlog, ageMs, consumers: backlogs.length }
+/** Gives the topics among the destinations the backlog of their groups. */
+function withGroups(
+  all: readonly ClusterDestination[],
+  groups: readonly GroupSummary[],
+): ClusterDestination[] {
+  const byTopic = new Map(all.map(({ name }): [string, Backlog[]] => [name, []]))
+  for (const { topics } of groups) for (const each of topics) byTopic.get(each.topic)?.push(each)
+  return all.map((topic) => {
+    if (topic.kind !== 'topic') return topic
+    const backlogs = byTopic.get(topic.name) ?? []
+    const [backlog, ageMs] = [
+      sumOf(backlogs.map(({ lag }) => lag)),
+      maxOf(backlogs.map((each) => each.ageMs)),
+    ]
+    return { ...topic, backlog, ageMs, consumers: backlogs.length }
+  })
 }

@@ -34,7 +34,8 @@ const closeVerb = verb('client', 'close', {
 export const closeVerbs: readonly Verb[] = [closeVerb]
 
 async function effectOf(context: VerbContext, address: string): Promise<string> {
-  const rows = (await clientRows(new ReportingCluster(context), {})).filter((row) => row.address === address)
+  const found = await clientRows(new ReportingCluster(context), { contains: address })
+  const rows = found.rows.filter((row) => row.address === address)
   const names = new Set(rows.map(({ client, protocol }) => `${client} (${protocol})`))
   const whose =
     names.size > 0 ? `Its client is ${[...names].join(', ')}.` : 'No listed client has this address.'

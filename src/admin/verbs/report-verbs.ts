@@ -301,16 +301,25 @@ function popConsumerNotes({ inFlight = 0, lag = 0, members = [] }: GroupSummary)
 
 const clientList = verb('client', 'list', {
   about: 'list the connected producers and consumers, each with its groups',
-  empty: ({ group }) =>
-    group === undefined ? 'No clients are connected.' : `No client of group ${group} is connected.`,
-  options: { group: text('group', 'only this producer group or consumer group'), ...brokerOptions },
+  empty: ({ contains, group }) => {
+    if (contains) return 'Nothing matches.'
+    return group === undefined ? 'No clients are connected.' : `No client of group ${group} is connected.`
+  },
+  options: {
+    group: text('group', 'only this producer group or consumer group'),
+    contains: text(
+      'text',
+      'only clients with this text in their name, user, address, group, protocol or library',
+    ),
+    ...brokerOptions,
+  },
   api: { changes: false, rows: 'Client' },
   mcp: {
     about: 'Connected producers and consumers with their group, address, language and version.',
     paging: 'skip',
   },
   async run(context, input) {
-    const rows = await clientRows(new ReportingCluster(context), input)
+    const { isCut, rows } = await clientRows(new ReportingCluster(context), input)
     const known = ['user', 'uses', 'library'].filter((name) => rows.some((row) => row[name] !== undefined))
     const columns = [
       'client',
@@ -323,10 +332,9 @@ const clientList = verb('client', 'list', {
       'protocol',
       'lastHeartbeat',
     ]
-    const isCut = rows.filter(({ protocol }) => protocol === 'mqtt').length >= LISTED_DEVICES_MAX
     if (isCut)
       context.warn(
-        `only ${LISTED_DEVICES_MAX} MQTT clients of a broker are listed. The list of sessions has all`,
+        `only ${LISTED_DEVICES_MAX} MQTT clients of a broker are listed. A search by name, user or address finds the others`,
       )
     return { ...table(rows, columns), spare: ['lastHeartbeat', 'protocol', 'version', 'address', 'library'] }
   },

@@ -242,6 +242,12 @@ export class QueueEngine implements BrokerFeature {
     return statusOf(queue, this.#run?.dispatchers.find(queue))
   }
 
+  /** The number of a queue's ready and unacknowledged messages. It costs less than `statusOf`. */
+  backlogOf(queue: Queue): number {
+    const dispatcher = this.#run?.dispatchers.find(queue)
+    return dispatcher ? dispatcher.readyCount + dispatcher.unackedCount : queue.count
+  }
+
   /** Creates a queue, or returns the existing one with this name. */
   create(name: string, shape: QueueShape): Queue {
     return this.find(shape.space, name) ?? this.#requireRun().create(name, shape)

@@ -61,8 +61,6 @@ export class TopicSizes {
   readonly #deadBytes: QueueBytes
   readonly #liveLogBytes: LiveLogBytes
   readonly #slices: WorkSlices
-  /** Cached ids of the queues on disk. They stay valid, because only a queue in memory creates a folder. */
-  readonly #idsOnDisk = new WeakMap<TopicQueues, readonly number[]>()
   #running: Promise<StoreSize> | undefined
   #recentUntilMs = 0
 
@@ -184,11 +182,11 @@ export class TopicSizes {
   }
 
   #idsOf(topic: TopicQueues): number[] {
-    const onDisk = this.#idsOnDisk.get(topic) ?? this.#parts.store.queues.idsOf(topic.topic)
-    this.#idsOnDisk.set(topic, onDisk)
-    const sealed = this.#parts.store.segments.queueIdsOf(topic.topic)
-    const open = Object.values(topic.queues).flatMap((queue) => queue?.queueId ?? [])
-    return [...new Set([...onDisk, ...sealed, ...open])]
+    const { queues, segments } = this.#parts.store
+    const ids = new Set(queues.listedIdsOf(topic.topic))
+    for (const queueId of segments.queueIdsOf(topic.topic)) ids.add(queueId)
+    for (const queue of Object.values(topic.queues)) if (queue) ids.add(queue.queueId)
+    return [...ids]
   }
 
   async #measureStore(): Promise<StoreSize> {
@@ -202,7 +200,7 @@ export class TopicSizes {
     // List the folders on disk, because some system topics are in no table.
     for (const name of this.last ? [] : await queues.folders.listNames(this.#slices)) {
       await this.#pauseIfDue()
-      if (queues.folders.hasFolder(name)) store.topic(name)
+      if (queues.has(name)) store.topic(name)
     }
     const topics = new Map<string, Size>()
     let [liveBytes, remoteBytes, queueCount] = [0, 0, 0]

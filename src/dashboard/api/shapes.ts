@@ -337,7 +337,7 @@ const groupShapes = {
   Client: objectOf({
     display,
     ...{ ...client, kind: text('producer or consumer'), group: text(), brokers: brokerNames },
-    user: text('if its protocol lists that'),
+    user: text('if it has logged in, and the caller may see that'),
     library: text('its name, as the client reports it'),
     uses: text('some queues and exchanges that it consumes from or has last sent to, or its MQTT session'),
     useList: { type: 'array', items: objectOf(undescribedFields(text, 'kind', 'name', 'vhost')) },

@@ -5,7 +5,7 @@ import { ReportSlices } from '../../broker/admin/reports/report-page.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../broker/topics/offsets/consumer-offsets.ts'
-import { isLagKnown, isSubscribed, lagIn } from '../../broker/topics/offsets/unread.ts'
+import { isLagKnown, isSubscribed, shownLagIn } from '../../broker/topics/offsets/unread.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import { logSpaceOf } from '../../store/retention/retention-plan.ts'
@@ -145,7 +145,7 @@ export class Sampler {
     let lag = 0
     for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
       const queue = topic.isRetry || isLagKnown(broker, state, queueId) ? existing(queueId) : undefined
-      if (queue) lag += lagIn(broker, state, queue)
+      if (queue) lag += shownLagIn(broker, state, queue)
     }
     this.#workCount += topic.readQueueNums
     return lag
@@ -164,20 +164,25 @@ export class Sampler {
   /** Samples each queue of a virtual host. @returns the backlog of all queues and sessions, as in the overview */
   async #sampleDestinations(): Promise<number> {
     let backlog = 0
-    for (const each of Destinations.of(this.broker).ofModules()) {
-      backlog += each?.backlog ?? 0
-      if (this.#slices.isDue()) await this.#slices.pause()
-      if (!each?.queue || !each.status) continue
-      const { name, queue, status } = each
-      const figures = {
-        inCount: counterDeltaOf(this.#previousInCounts, queue, status.published),
-        outCount: counterDeltaOf(this.#previousOutCounts, queue, status.delivered),
-        lag: status.ready + status.unacked,
-        bytes: each.bytes,
-      }
-      const key = keyOf({ kind: 'queue', vhost: queue.shape.space, name })
-      if (this.#recordValues(key, figures)) await this.#slices.pause()
+    const tally = (count: number): boolean => {
+      backlog += count
+      return true
     }
+    for (const list of Destinations.of(this.broker).ofModules(tally))
+      for (const each of list) {
+        backlog += each?.backlog ?? 0
+        if (this.#slices.isDue()) await this.#slices.pause()
+        if (!each?.queue || !each.status) continue
+        const { name, queue, status } = each
+        const figures = {
+          inCount: counterDeltaOf(this.#previousInCounts, queue, status.published),
+          outCount: counterDeltaOf(this.#previousOutCounts, queue, status.delivered),
+          lag: status.ready + status.unacked,
+          bytes: each.bytes,
+        }
+        const key = keyOf({ kind: 'queue', vhost: queue.shape.space, name })
+        if (this.#recordValues(key, figures)) await this.#slices.pause()
+      }
     return backlog
   }
 

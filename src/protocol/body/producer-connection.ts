@@ -21,6 +21,8 @@ export interface ProducerInfo extends ClientKind {
   readonly remoteIP: string
   /** Time of the last heartbeat, in ms since 1970. */
   readonly lastUpdateTimestamp: number
+  /** A TernMQ extension, only with `WITH_LISTED`. */
+  readonly user?: string | undefined
 }
 
 /** Encodes all producers by group: the response to GET_ALL_PRODUCER_INFO. */
@@ -44,8 +46,8 @@ export function decodeProducerTable(body: Buffer): Map<string, ProducerInfo[]> {
 }
 
 function producerInfoJson(producer: ProducerInfo): FastJson {
-  const { clientId, language, lastUpdateTimestamp, remoteIP, version } = producer
-  return { clientId, language, lastUpdateTimestamp, remoteIP, version, ...kindExtensionsJson(producer) }
+  const { clientId, language, lastUpdateTimestamp, remoteIP, user, version } = producer
+  return { clientId, language, lastUpdateTimestamp, remoteIP, user, version, ...kindExtensionsJson(producer) }
 }
 
 function readProducerInfo(fields: JsonFields): ProducerInfo {
@@ -53,6 +55,7 @@ function readProducerInfo(fields: JsonFields): ProducerInfo {
     clientId: fields.text('clientId'),
     remoteIP: fields.text('remoteIP', ''),
     ...readClientKind(fields),
+    ...(fields.has('user') && { user: fields.text('user') }),
     lastUpdateTimestamp: fields.integer('lastUpdateTimestamp', 0),
   }
 }

@@ -78,6 +78,8 @@ export interface MemberReport extends Backlog {
   /** The client's release, such as `5.3.3`. */
   readonly version: string | undefined
   readonly protocol: string
+  /** Only at the detail `members`, and if the caller may see that user's clients. */
+  readonly user?: string | undefined
   readonly heartbeatMs: number | undefined
   /** Number of the member's queues. Undefined if unknown, or if it pops or broadcasts and so owns none. */
   queues: number | undefined
@@ -256,6 +258,7 @@ function readMember(fields: JsonFields): MemberReport {
     language: fields.text('language'),
     version: fields.optionalText('version'),
     protocol: fields.text('protocol'),
+    user: fields.optionalText('user'),
     heartbeatMs: fields.optionalInteger('heartbeatMs'),
     queues: fields.optionalInteger('queues'),
     isPopping: fields.has('isPopping') ? fields.flag('isPopping') : undefined,

@@ -41,6 +41,15 @@ export type Destination = DestinationName &
 /** The figures by which a report selects its destinations. */
 export const RANKED_FIGURES = ['backlog', 'deadLetters', 'bytes', 'inPerSecond', 'outPerSecond'] as const
 
+/** Each figure has its own function, because reading a field by a variable name is several times slower. */
+const RANKS: Record<(typeof RANKED_FIGURES)[number], (each: Destination) => number> = {
+  backlog: (each) => each.backlog ?? 0,
+  deadLetters: (each) => each.deadLetters ?? 0,
+  bytes: (each) => each.bytes ?? 0,
+  inPerSecond: (each) => each.inPerSecond ?? 0,
+  outPerSecond: (each) => each.outPerSecond ?? 0,
+}
+
 export const TROUBLE_KINDS = ['stuckConsumer', 'stuckSession', 'unroutable', 'takeovers'] as const
 
 /** A problem of one destination. */
@@ -82,5 +91,5 @@ export function destinationKeyOf({ kind, name, vhost = '' }: DestinationName): s
 /** The ranks by which destinations are selected: by each figure, or in a search by the shortest name. */
 export function ranksFor(contains: string | undefined): ((each: Destination) => number)[] {
   if (contains) return [({ name }) => 1 / (1 + name.length)]
-  return RANKED_FIGURES.map((figure) => (each) => each[figure] ?? 0)
+  return RANKED_FIGURES.map((figure) => RANKS[figure])
 }

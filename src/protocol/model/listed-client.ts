@@ -21,17 +21,29 @@ export interface ListedClient {
   /** Where it sends to or consumes from; at most `USES_MAX`. */
   readonly uses?: readonly DestinationName[] | undefined
   /** Its MQTT session, whose module decides who may see the client. It stays in the broker. */
-  readonly session?: string
+  readonly session?: string | undefined
 }
 
 /** The most destinations that the list names for one client, so that it fits into one frame. */
 export const USES_MAX = 5
 
-/** The most MQTT clients that the list has from one broker. The list of sessions has all. */
+/** The most MQTT clients that the list has from one broker. A search finds the others. */
 export const LISTED_DEVICES_MAX = 1000
 
 /** Header field of GET_ALL_PRODUCER_INFO that also asks for other protocols' clients. A TernMQ extension. */
 export const WITH_LISTED = 'withListed'
+
+/** Header field of its response: `true` if the broker has more MQTT clients that match. */
+export const LIST_IS_CUT = 'isCut'
+
+/** Returns a test of whether a client's name, user, address, group, protocol or library has a text, in any case. */
+export function clientSearch(contains = ''): (client: ListedClient) => boolean {
+  const sought = contains.toLowerCase()
+  return ({ address, client, group, library, protocol, session, user }) =>
+    [session ?? client, user, address, group, protocol, library].some((text) =>
+      text?.toLowerCase().includes(sought),
+    )
+}
 
 /**
  * Reads the gateways' clients from a producer info response. Brokers without the extension return none.

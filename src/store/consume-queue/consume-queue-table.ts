@@ -194,15 +194,25 @@ export class ConsumeQueueTable {
     return (queueId) => {
       const queues = this.#topics.get(topic)
       if (queues?.queues[queueId]) return this.queue(queues, queueId)
-      onDisk ??= (queues && this.#listedQueueIds.get(queues)) ?? this.#listQueueIds(topic, queues)
+      onDisk ??= this.listedIdsOf(topic)
       return onDisk.has(queueId) || this.#hadMessages(topic, queueId)
         ? this.existing(topic, queueId)
         : undefined
     }
   }
 
-  #listQueueIds(topic: string, queues: TopicQueues | undefined): ReadonlySet<number> {
-    const hasFolder = this.#disk.statSync(this.folders.folderOf(topic)) !== undefined
+  /**
+   * Ids of the topic's queues that had a folder when they were first listed. All later queues are in memory.
+   * @throws UnreadableQueueError
+   */
+  listedIdsOf(topic: string): ReadonlySet<number> {
+    const queues = this.#topics.get(topic)
+    const known = queues && this.#listedQueueIds.get(queues)
+    if (known) return known
+    // Check first, because listing a missing folder creates an error, which costs much more.
+    const hasFolder = this.folders.access(topic, undefined, () =>
+      this.#disk.statSync(this.folders.folderOf(topic)),
+    )
     const ids = hasFolder ? new Set(this.folders.queueIdsOnDisk(topic)) : NO_IDS
     if (queues) this.#listedQueueIds.set(queues, ids)
     return ids

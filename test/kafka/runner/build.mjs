@@ -19,7 +19,8 @@ export function inSuite(...names) {
 
 /** What a suite can name in its `needs`. */
 const preparations = {
-  java4: (logDir) => buildJava('kafka4', ['clients', 'pairs', 'share', 'streams', 'tally', 'faults'], logDir),
+  java4: (logDir) =>
+    buildJava('kafka4', ['clients', 'groups', 'pairs', 'share', 'streams', 'tally', 'faults'], logDir),
   java3: (logDir) => buildJava('kafka3', ['clients'], logDir),
   flink: (logDir) => buildJava('flink', ['flink-jobs', 'tally'], logDir),
   go: (logDir) => buildGo(logDir, inSuite('go'), inSuite('go/target/checks')),

@@ -62,11 +62,37 @@ async function pausedForReset(scenario, flags) {
   await consumes(6)
 }
 
+/** One consumer hangs in its first records. Another reads without ever committing, and a third starts at the end. */
+async function stuckBeforeCommit(scenario, protocol) {
+  const { cluster, name, topics } = scenario
+  const commands = await commandLineOf(cluster.target)
+  await topics.create(name, 2)
+  await topics.send(name, ['a', 'b', 'c'])
+  const { until } = scenario.start('interop.Uncommitted', [cluster.plain, name, protocol])
+  await until(async () => {
+    const groups = await commands.value('group', 'summary', '--topic', name, '--stuck-seconds', '3')
+    assert.deepEqual(
+      groups.map(({ group, lag, state }) => [group, state, lag]),
+      [
+        [`${name}-hangs`, 'stuck', 3],
+        [`${name}-late`, 'ok', 0],
+        [`${name}-reads`, 'ok', 0],
+      ],
+    )
+  })
+  const problems = await commands.value('cluster', 'problems', '--stuck-seconds', '3')
+  const own = problems.filter(({ group }) => group?.startsWith(name))
+  assert.match(own.map(({ client, kind }) => `${kind} ${client}`).join(), /^stuck app-hangs-[\w-]+$/)
+}
+
 const checks = {
   'broker-killed': (scenario) => brokerKilled(scenario, CLASSIC),
   'paused-for-reset': (scenario) => pausedForReset(scenario, CLASSIC),
   'consumer-broker-killed': (scenario) => brokerKilled(scenario, CONSUMER),
   'consumer-paused-for-reset': (scenario) => pausedForReset(scenario, CONSUMER),
+  'stuck-before-commit': (scenario) => stuckBeforeCommit(scenario, 'classic'),
+  'consumer-stuck-before-commit': (scenario) => stuckBeforeCommit(scenario, 'consumer'),
+  'share-stuck-before-commit': (scenario) => stuckBeforeCommit(scenario, 'share'),
 }
 
 export const groupsSuite = scenarioSuite({

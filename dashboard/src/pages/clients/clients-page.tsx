@@ -1,4 +1,4 @@
-import { Text } from '@mantine/core'
+import { Text, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
@@ -7,6 +7,9 @@ import { DestinationLink, type DestinationName, kindText } from '../../parts/des
 import { NameLink } from '../../parts/links.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
+import { SearchForm } from '../../parts/search-form.tsx'
+import { useFields } from '../../parts/use-fields.ts'
+import { setParams, useRoute } from '../../shell/route.ts'
 import { constantText } from '../../text/constants.ts'
 import { t } from '../../text/language.ts'
 import { CloseButton } from './close-button.tsx'
@@ -28,28 +31,25 @@ interface Client {
 }
 
 export function ClientsPage(): ReactNode {
-  const query = useVerb<Client>('client list')
+  const { contains = '' } = useRoute().params
+  const { text, values } = useFields({ contains })
+  const query = useVerb<Client>('client list', { contains })
   return (
     <Page title={t('Clients')}>
+      <SearchForm onSubmit={() => setParams(values)}>
+        <TextInput
+          label={t('Name, user, address, group, protocol or library')}
+          description={t('A search also finds the devices that a long list leaves out.')}
+          {...text('contains')}
+        />
+      </SearchForm>
       <VerbPanel title={t('Connected producers and consumers')} query={query}>
         {(rows) => (
           <DataTable
             label={t('Clients')}
-            empty={t('No clients are connected.')}
+            empty={contains ? t('Nothing matches.') : t('No clients are connected.')}
             rows={rows}
             keyOf={({ client, group, kind }) => `${client} ${kind} ${group}`}
-            searched={[
-              'client',
-              'kind',
-              'group',
-              'address',
-              'language',
-              'version',
-              'protocol',
-              'user',
-              'library',
-              'uses',
-            ]}
             columns={[
               { title: t('Client'), key: 'client', kind: 'long', cell: nameOf },
               {

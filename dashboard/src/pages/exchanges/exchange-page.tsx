@@ -8,16 +8,14 @@ import { useRoute } from '../../shell/route.ts'
 import { numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { Bindings } from '../queues/bindings.tsx'
-import { type Declared, Definition } from '../queues/definition.tsx'
+import { Definition } from '../queues/definition.tsx'
 import { DeleteButton, type Item, SendForm } from '../queues/item.tsx'
+import type { ExchangeRow } from './exchanges-page.tsx'
 
 export function ExchangePage(): ReactNode {
   const { name = '', vhost = '/' } = useRoute().params
   const item: Item = { kind: 'exchange', name, vhost }
-  const query = useVerb<never, Declared & { readonly published?: number; readonly unroutable?: number }>(
-    'exchange show',
-    { exchange: name, vhost },
-  )
+  const query = useVerb<never, ExchangeRow>('exchange show', { exchange: name, vhost })
   const type = query.data?.record?.type
   if (isMissing(query.error))
     return (
@@ -45,7 +43,9 @@ export function ExchangePage(): ReactNode {
       <Figures
         figures={[
           [t('Published'), numberText(query.data?.record?.published)],
+          [t('In per second'), numberText(query.data?.record?.inPerSecond)],
           [t('Unroutable'), numberText(query.data?.record?.unroutable)],
+          [t('Unroutable per second'), numberText(query.data?.record?.unroutablePerSecond)],
         ]}
       />
       {name === 'amq.default' ? (

@@ -9,10 +9,13 @@ import type { Declared } from '../queues/definition.tsx'
 import { HostSearch, useHosts } from '../queues/host-search.tsx'
 import { CreateForm, ItemLink } from '../queues/item.tsx'
 
-interface ExchangeRow extends Declared {
+export interface ExchangeRow extends Declared {
   readonly exchange: string
   readonly arguments: string
+  readonly published?: number
+  readonly inPerSecond?: number
   readonly unroutable?: number
+  readonly unroutablePerSecond?: number
 }
 
 export function ExchangesPage(): ReactNode {
@@ -38,7 +41,9 @@ export function ExchangesPage(): ReactNode {
         },
         { title: t('Type'), key: 'type' },
         { title: t('Durable'), key: 'isDurable' },
+        { title: t('In per second'), key: 'inPerSecond', kind: 'number' },
         { title: t('Unroutable'), key: 'unroutable', kind: 'number' },
+        { title: t('Unroutable per second'), key: 'unroutablePerSecond', kind: 'number' },
         { title: t('Policy'), key: 'policy' },
         { title: t('Arguments'), key: 'arguments', kind: 'code' },
       ]}

@@ -56,6 +56,8 @@ export function SessionPage(): ReactNode {
           [t('Size'), bytesText(session?.bytes)],
           [t('Unacknowledged'), numberText(session?.inFlight)],
           [t('Dropped'), numberText(session?.dropped)],
+          [t('In per second'), numberText(session?.inPerSecond)],
+          [t('Out per second'), numberText(session?.outPerSecond)],
         ]}
       />
       <PagedList<SubscriptionRow>

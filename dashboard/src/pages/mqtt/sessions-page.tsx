@@ -20,6 +20,8 @@ export interface SessionRow {
   readonly backlog: number
   readonly bytes: number
   readonly dropped: number
+  readonly inPerSecond: number
+  readonly outPerSecond: number
 }
 
 type Status = Readonly<Record<'sessions' | 'connected' | 'subscriptions' | 'retained', number>>
@@ -65,6 +67,8 @@ function Sessions(): ReactNode {
     { title: t('Backlog'), key: 'backlog', kind: 'number' },
     { title: t('Size'), key: 'bytes', kind: 'bytes' },
     { title: t('Dropped'), key: 'dropped', kind: 'number' },
+    { title: t('In per second'), key: 'inPerSecond', kind: 'number' },
+    { title: t('Out per second'), key: 'outPerSecond', kind: 'number' },
   ] as const
   const orders = [
     { value: 'name', label: t('Client id') },

@@ -3,6 +3,7 @@ import {
   type Destination,
   type DestinationName,
   type DestinationReport,
+  RANKED_FIGURES,
   ranksFor,
   TROUBLE_KINDS,
   type Trouble,
@@ -28,13 +29,19 @@ export type WithQueue<Item> = Item & {
 }
 
 /**
+ * Is offered the figures of a destination without rates, dead letters and history. If it returns true, it has counted them, and
+ * the source may leave the destination out. That is several times cheaper for a long list of small destinations.
+ */
+export type Tally = (backlog: number, bytes: number) => boolean
+
+/**
  * Shows a module's destinations to all tools: the overview, search, history, problems and alerts. Its lists are read
  * over many turns, and may yield undefined to allow a pause.
  */
 export interface DestinationSource {
   /** The messages that have come in and gone out since the broker opened. It must take constant time. */
   counts(): MessageCounts
-  all(): Iterable<WithQueue<Destination> | undefined>
+  all(tally?: Tally): Iterable<WithQueue<Destination> | undefined>
   /** @param stuckMs the time without progress after which a consumer counts as stuck */
   troubles(stuckMs: number): Iterable<WithQueue<Trouble> | undefined>
 }
@@ -72,9 +79,9 @@ export class Destinations {
     this.#broker.counters.addSource(() => source.counts())
   }
 
-  /** The destinations of all modules. A broker that does not serve queues has none. */
-  *ofModules(): Iterable<WithQueue<Destination> | undefined> {
-    for (const source of this.#servingSources) yield* source.all()
+  /** The destinations of each module. A broker that does not serve queues has none. */
+  ofModules(tally?: Tally): Iterable<WithQueue<Destination> | undefined>[] {
+    return this.#servingSources.map((source) => source.all(tally))
   }
 
   /** Sums up all destinations, and selects the largest and busiest. @throws MqError busy if the broker stops */
@@ -93,7 +100,8 @@ export class Destinations {
     }
     const withSize = (each: WithQueue<Destination>): WithQueue<Destination> =>
       each.topic === undefined ? each : { ...each, bytes: sizes?.topics.get(each.topic)?.liveBytes }
-    for (const list of [topicDestinations(this.#broker, sizes?.topics), this.ofModules()])
+    const tally = seesTotals && !sought ? tallyOfSmall(totals, tops) : undefined
+    for (const list of [topicDestinations(this.#broker, sizes?.topics), ...this.ofModules(tally)])
       for (const each of list) {
         if (each) add(withSize(each))
         if (slices.isDue()) await slices.pause()
@@ -131,6 +139,23 @@ export class Destinations {
       if (slices.isDue()) await slices.pause()
     }
     return found
+  }
+}
+
+/** Adds up the destinations that are too small for the tops, which are in the order of `RANKED_FIGURES`. */
+function tallyOfSmall(
+  totals: DestinationReport['totals'],
+  tops: readonly { readonly rankMin: number }[],
+): Tally {
+  const [byBacklog, byBytes] = [
+    tops[RANKED_FIGURES.indexOf('backlog')],
+    tops[RANKED_FIGURES.indexOf('bytes')],
+  ]
+  return (backlog, bytes) => {
+    if (backlog > (byBacklog?.rankMin ?? 0) || bytes > (byBytes?.rankMin ?? 0)) return false
+    totals.backlog += backlog
+    totals.bytes += bytes
+    return true
   }
 }
 

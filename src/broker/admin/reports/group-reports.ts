@@ -20,7 +20,7 @@ import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { VisibleNames } from '../../tables/metadata/visible-names.ts'
 import type { Client, ConsumerGroup } from '../../topics/clients/consumer-group.ts'
 import type { GroupTopicState } from '../../topics/offsets/consumer-offsets.ts'
-import { isLagKnown, isSubscribed, lagIn } from '../../topics/offsets/unread.ts'
+import { isLagKnown, isSubscribed, shownLagIn } from '../../topics/offsets/unread.ts'
 import { ownLagIn } from '../../topics/retries/retry-lags.ts'
 import { DeadLetterCounts } from './dead-letter-counts.ts'
 import { type ReportPage, ReportSlices, reportPage, roundedRate } from './report-page.ts'
@@ -38,6 +38,8 @@ interface GroupsRequest {
   readonly seq: number
   /** The topic and group names that the caller may see. Default: all. */
   readonly visible?: VisibleNames | undefined
+  /** Whether the report may name this user of a member. Default: none. */
+  readonly showsUser?: ((user: string) => boolean) | undefined
 }
 
 /** What the reports of all groups in one request share. */
@@ -104,6 +106,8 @@ class GroupReportBuilder {
   /** Index in `#members` by connection id. */
   readonly #memberIndexes = new Map<number, number>()
   readonly #queues: QueueBacklog[] = []
+  /** The group's states by topic. Looking each up in the table of all groups would cost more. */
+  readonly #states = new Map<string, GroupTopicState>()
   readonly #withAges: boolean
   readonly #withQueues: boolean
   #outPerSecond = 0
@@ -164,9 +168,10 @@ class GroupReportBuilder {
       if (!this.#isVisible(name)) return
       if (request.topic === undefined || poppedTopicOf(group, name) === request.topic) names.add(name)
     }
-    for (const name of broker.offsets.topicsOf(group)) {
+    for (const state of broker.offsets.statesOfGroup(group)) {
       if (this.#slices.isDue()) await this.#slices.pause()
-      if (isSubscribed(broker, group, name)) add(name)
+      this.#states.set(state.topic, state)
+      if (state.hasBegun && isSubscribed(broker, group, state.topic)) add(state.topic)
     }
     // Read each member's own subscriptions, because conflicting members keep overwriting the group's.
     for (const { connectionId } of this.#onlineGroup?.clients ?? [])
@@ -214,8 +219,8 @@ class GroupReportBuilder {
 
   /** Returns only the lag in a topic, without adding anything to the group's totals. */
   async #plainLagIn(topic: Topic): Promise<TopicBacklog> {
-    const { offsets: table, store } = this.#parts.broker
-    const offsets = table.find(this.#config.groupName, topic.name)
+    const { store } = this.#parts.broker
+    const offsets = this.#states.get(topic.name)
     const [sum, existing] = [noBacklogIn(topic.name), store.queues.finderOf(topic.name)]
     for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
       if (this.#slices.isDue()) await this.#slices.pause()
@@ -240,7 +245,7 @@ class GroupReportBuilder {
   }
 
   #memberOf(online: ConsumerGroup, client: Client): MemberReport {
-    const { address, channel, clientId, connectionId, language } = client
+    const { address, channel, clientId, connectionId, language, user } = client
     const { inFlight } = this.#parts.broker
     const declaration = online.declarationOf(connectionId)
     const filters = declaration?.filters ?? new Map<string, string>()
@@ -253,6 +258,7 @@ class GroupReportBuilder {
       address,
       ...shownKindOf({ ...client, language: languageName(language) }),
       protocol: channel.protocol,
+      user: user !== undefined && this.#parts.request.showsUser?.(user) ? user : undefined,
       heartbeatMs: online.heartbeatMsOf(connectionId),
       queues: isPopping || online.isBroadcasting ? undefined : 0,
       isPopping,
@@ -265,8 +271,8 @@ class GroupReportBuilder {
   }
 
   async #backlogIn(topic: Topic): Promise<TopicBacklog> {
-    const { host, offsets: table, store } = this.#parts.broker
-    const offsets = table.find(this.#config.groupName, topic.name)
+    const { host, store } = this.#parts.broker
+    const offsets = this.#states.get(topic.name)
     const monoMs = host.clock.monoMs()
     this.#outPerSecond += offsets?.gets.tps(monoMs) ?? 0
     const sum: TopicBacklog = noBacklogIn(topic.name)
@@ -294,7 +300,7 @@ class GroupReportBuilder {
       !this.#onlineGroup?.isBroadcasting &&
       (topic.isRetry || isLagKnown(this.#parts.broker, offsets, queueId))
     )
-      backlog.lag = queue ? lagIn(this.#parts.broker, offsets, queue) : 0
+      backlog.lag = queue ? shownLagIn(this.#parts.broker, offsets, queue) : 0
     return backlog
   }
 
@@ -325,8 +331,8 @@ class GroupReportBuilder {
   }
 
   /** @returns the number of messages of this queue that are in flight */
-  #addInFlight({ offsets, queueId, topic }: GroupQueue, { lag }: Backlog): number {
-    if (!offsets) return 0
+  #addInFlight({ offsets, queue, queueId, topic }: GroupQueue, { lag }: Backlog): number {
+    if (!offsets || !queue?.maxOffset) return 0
     const { inFlight } = this.#parts.broker
     const [group, nowMs] = [this.#config.groupName, this.#nowMs]
     const ordered = lag ? inFlight.orderedCount(group, { topic: topic.name, queueId }, nowMs) : 0

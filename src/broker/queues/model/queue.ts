@@ -127,6 +127,12 @@ export class Queue {
     return this.shape.space.charCodeAt(0) !== 0
   }
 
+  /** Number of messages in the queue's lists, including those whose acknowledgement is not written yet. */
+  get count(): number {
+    if (this.#lists instanceof MessageList) return this.#lists.count
+    return this.lists().reduce((sum, { count }) => sum + count, 0)
+  }
+
   /** Total body size of the queue's messages, including those in flight. */
   get bytes(): number {
     return this.lists().reduce((sum, { bytes }) => sum + bytes, 0)

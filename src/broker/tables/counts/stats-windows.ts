@@ -43,10 +43,14 @@ export class StatsWindows<Sample> {
    */
   stats(now: SumAndCount, countedIn: (sample: Sample) => SumAndCount, monoMs: number): BrokerStatsItems {
     return {
-      statsMinute: this.#minute.item(now, countedIn, monoMs),
+      statsMinute: this.minute(now, countedIn, monoMs),
       statsHour: this.#hour.item(now, countedIn, monoMs),
       statsDay: this.#day.item(now, countedIn, monoMs),
     }
+  }
+
+  minute(now: SumAndCount, countedIn: (sample: Sample) => SumAndCount, monoMs: number): BrokerStatsItem {
+    return this.#minute.item(now, countedIn, monoMs)
   }
 }
 

@@ -41,6 +41,10 @@ export class Traffic {
 
   /** Messages per second over the last minute. */
   tps(monoMs: number): number {
-    return this.#windows ? this.stats('count', monoMs).statsMinute.tps : 0
+    return this.#windows?.minute(messagesIn(this), messagesIn, monoMs).tps ?? 0
   }
+}
+
+function messagesIn({ count, times }: Sample): SumAndCount {
+  return { sum: count, times }
 }

@@ -48,6 +48,9 @@ interface Producer {
   heartbeatMs: number
 }
 
+/** Lists a gateway's clients, over many turns. If the list can be cut, it begins with the client named `sought`. */
+type ClientListSource = (sought: string) => Iterable<ListedClient>
+
 /** Called with a group whose consumers must rebalance. */
 export type GroupChanged = (group: ConsumerGroup) => void
 
@@ -72,7 +75,7 @@ export class ClientRegistry {
   readonly #producerGroups = new Map<string, Map<number, Producer>>()
   /** Producers by client id, to which replies are sent. */
   readonly #producersById = new Map<string, Client>()
-  readonly #clientListSources = new Set<() => Iterable<ListedClient>>()
+  readonly #clientListSources = new Set<ClientListSource>()
   /** Groups by connection, so that closing a connection does not require a search. */
   readonly #memberships = new Map<number, Membership>()
   readonly #memory: HeapBudget
@@ -211,14 +214,14 @@ export class ClientRegistry {
    * @param source called only when a tool asks
    * @returns a function that removes the source
    */
-  addListSource(source: () => Iterable<ListedClient>): () => void {
+  addListSource(source: ClientListSource): () => void {
     this.#clientListSources.add(source)
     return () => void this.#clientListSources.delete(source)
   }
 
-  /** The clients from all sources that were added with `addListSource`. */
-  listed(): ListedClient[] {
-    return [...this.#clientListSources].flatMap((source) => [...source()])
+  /** The clients of each source that was added with `addListSource`. */
+  listed(sought = ''): Iterable<ListedClient>[] {
+    return Array.from(this.#clientListSources, (source) => source(sought))
   }
 
   consumerGroup(name: string): ConsumerGroup | undefined {

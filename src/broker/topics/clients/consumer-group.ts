@@ -26,6 +26,8 @@ export interface Client {
   readonly versionText?: string
   /** The name of the client library, as `ClientKind` defines it. */
   readonly library?: string
+  /** Undefined if clients need not log in. */
+  readonly user?: string | undefined
   readonly channel: ClientChannel
 }
 
@@ -164,10 +166,12 @@ export class ConsumerGroup {
     return isNew
   }
 
-  /** Renews a member that sends no heartbeats but is still connected. */
-  renew(connectionId: number, nowMs: number): void {
+  /** Renews a member that sends no heartbeats but is still connected. @param user replaces the member's user */
+  renew(connectionId: number, nowMs: number, user?: string): void {
     const member = this.#members.get(connectionId)
-    if (member) member.heartbeatMs = nowMs
+    if (!member) return
+    member.heartbeatMs = nowMs
+    if (user !== undefined && user !== member.client.user) member.client = { ...member.client, user }
   }
 
   /** Called when the wall clock has jumped. Preserves the time since the last heartbeats. */

@@ -4,7 +4,7 @@ import { languageNumber } from '../../../protocol/frame/language.ts'
 import type { Client } from './consumer-group.ts'
 
 /** What a client of another protocol says about itself. */
-export interface ForeignClient extends Pick<Client, 'channel' | 'clientId'> {
+export interface ForeignClient extends Pick<Client, 'channel' | 'clientId' | 'user'> {
   readonly peer: Peer
   /** As in RocketMQ's lists of connections: JAVA, GO, NODE_JS ... */
   readonly language: string
@@ -12,10 +12,11 @@ export interface ForeignClient extends Pick<Client, 'channel' | 'clientId'> {
 }
 
 /** Describes another protocol's client for RocketMQ's tools. It reports 5.0, as they restrict older versions. */
-export function clientOf({ channel, clientId, language, peer, versionText }: ForeignClient): Client {
+export function clientOf({ channel, clientId, language, peer, user, versionText }: ForeignClient): Client {
   return {
     clientId,
     channel,
+    user,
     versionText,
     connectionId: peer.id,
     address: peer.address,

@@ -100,6 +100,11 @@ export class GroupTopicState {
     return this.#offsets
   }
 
+  /** Whether the group has an offset in the topic, or a member that reads it without one. */
+  get hasBegun(): boolean {
+    return this.#offsets.length > 0 || this.activity.hasPositions
+  }
+
   /** Returns the current offsets. Later commits do not change the result. */
   snapshot(): GroupOffsets {
     this.#snapshot ??= { group: this.group, topic: this.topic, offsets: this.#offsets }
@@ -295,6 +300,11 @@ export class ConsumerOffsets implements LargeMetadataTable {
   /** The states of all groups in a topic, also those without offsets. */
   statesOf(topic: string): Iterable<GroupTopicState> {
     return this.#byTopic.of(topic)
+  }
+
+  /** The states of a group in all topics, also those without offsets. */
+  statesOfGroup(group: string): Iterable<GroupTopicState> {
+    return this.#byGroup.of(group)
   }
 
   /** Frees a group's state in a topic if it has no offsets. Such a state is in no file, so nothing is written. */

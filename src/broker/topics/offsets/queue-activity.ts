@@ -1,3 +1,13 @@
+/** How far a member has got in a queue in which its group has no offset. */
+interface ReadPosition {
+  /** The member's connection id. */
+  readonly puller: number
+  /** The member has processed the messages before this offset. */
+  done: number
+  /** The offset of its last fetch. Clients fetch once ahead, so only the next fetch shows that it has got here. */
+  fetched: number
+}
+
 /** A group's latest pulls and commits in the queues of a topic. Used by reports, and not stored. */
 export class QueueActivity {
   wasPopped = false
@@ -7,6 +17,44 @@ export class QueueActivity {
   readonly #offsetChangedMs: number[] = []
   /** Range of messages that the filter has rejected in the last pull, by queue id. */
   #rejected: Map<number, { from: number; end: number }> | undefined
+  #positions: Map<number, ReadPosition> | undefined
+
+  get hasPositions(): boolean {
+    return this.#positions !== undefined
+  }
+
+  /**
+   * Records a fetch from a queue that is assigned to a member, and in which the group has no offset.
+   * @param isCertain false if the fetch may be another client's. It then cannot move the position back
+   * @returns whether another fetch at the same offset would move the position
+   */
+  recordPosition(queueId: number, offset: number, isCertain: boolean, monoMs: number): boolean {
+    const [puller = -1, known] = [this.pullerOf(queueId), this.#positions?.get(queueId)]
+    if (puller < 0) return false
+    if (known?.puller !== puller) {
+      this.#positions = (this.#positions ?? new Map()).set(queueId, { puller, done: offset, fetched: offset })
+      this.moved(queueId, monoMs)
+      return false
+    }
+    if (offset < known.fetched && !isCertain) return false
+    if (offset !== known.done) this.moved(queueId, monoMs)
+    known.done = Math.min(known.fetched, offset)
+    known.fetched = offset
+    return known.done < offset
+  }
+
+  /** Returns the offset that the queue's member has reached by its fetches, if `recordPosition` knows it. */
+  positionOf(queueId: number): number | undefined {
+    const known = this.#positions?.get(queueId)
+    return known && known.puller === this.pullerOf(queueId) ? known.done : undefined
+  }
+
+  /** Called when a member has left of its own accord, so that no message waits for it. */
+  forgetPositions(connectionId: number): void {
+    for (const [queueId, { puller }] of this.#positions ?? [])
+      if (puller === connectionId) this.#positions?.delete(queueId)
+    if (this.#positions?.size === 0) this.#positions = undefined
+  }
 
   recordPull(queueId: number, connectionId: number, offset: number): void {
     while (this.#pullConnectionIds.length < queueId) this.#pullConnectionIds.push(-1)

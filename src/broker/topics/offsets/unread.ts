@@ -14,14 +14,26 @@ export function lagIn(
   { views }: { readonly views: QueueViews },
   offsets: GroupTopicState | undefined,
   queue: ConsumeQueue,
+  offset = offsets?.get(queue.queueId) ?? 0,
 ): number {
+  if (offset >= queue.maxOffset) return 0
   const view = views.of(queue, views.lagScopeOf(offsets?.group))
-  const from = Math.max(offsets?.get(queue.queueId) ?? 0, view.start)
+  const from = Math.max(offset, view.start)
   return view.lag(offsets?.activity.afterRejected(queue.queueId, from))
 }
 
+/** The lag that tools show. Before a Kafka group's first commit in the queue, it counts from its member's position. */
+export function shownLagIn(
+  parts: { readonly views: QueueViews },
+  offsets: GroupTopicState | undefined,
+  queue: ConsumeQueue,
+): number {
+  const { queueId } = queue
+  return lagIn(parts, offsets, queue, offsets?.get(queueId) ?? offsets?.activity.positionOf(queueId) ?? 0)
+}
+
 /**
- * Whether a group's lag in a queue is known. It is not if the group has no offset in the topic, as its consumers decide
+ * Whether `shownLagIn` is known. It is not if the group has no offset in the topic, as its consumers decide
  * where to start, or none in this queue of a static topic, as it may have started in a later segment.
  */
 export function isLagKnown(
@@ -29,8 +41,9 @@ export function isLagKnown(
   offsets: GroupTopicState | undefined,
   queueId: number,
 ): boolean {
-  if (!offsets || offsets.offsets.length === 0) return false
-  return offsets.get(queueId) !== undefined || !mappings.get(offsets.topic)
+  if (!offsets) return false
+  if ((offsets.get(queueId) ?? offsets.activity.positionOf(queueId)) !== undefined) return true
+  return offsets.offsets.length > 0 && !mappings.get(offsets.topic)
 }
 
 /** Whether a group exists. The offsets of a deleted group are kept, but no message waits for it. */

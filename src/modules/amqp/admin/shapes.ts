@@ -94,7 +94,9 @@ export const vhostShapes = {
     exchange: text(),
     isInternal: booleanField(),
     published: count('messages from clients since the broker has started'),
+    inPerSecond: decimal('their rate over 5 s'),
     unroutable: count('those of them without a destination'),
+    unroutablePerSecond: decimal('their rate over 5 s'),
   }),
   Binding: objectOf({
     ...undescribedFields(text, 'vhost', 'exchange', 'destination', 'routingKey'),

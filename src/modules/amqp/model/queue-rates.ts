@@ -1,10 +1,8 @@
 import type { Clock, Timer } from '../../../base/host.ts'
+import { RATE_INTERVAL_MS } from '../../../base/rate-counter.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
-
-/** The sampling interval for message rates, as in RabbitMQ. */
-const INTERVAL_MS = 5000
 
 /** The most queues whose rates are measured. Queues that a request asks for may raise the count to twice this. */
 const WATCHED_MAX = 10_000
@@ -93,7 +91,7 @@ export class QueueRates {
   #scheduleSample(): void {
     const { clock, scope } = this.#parts
     const startMs = clock.monoMs()
-    this.#timer = scope.after(INTERVAL_MS, () => this.#sample((clock.monoMs() - startMs) / 1000))
+    this.#timer = scope.after(RATE_INTERVAL_MS, () => this.#sample((clock.monoMs() - startMs) / 1000))
   }
 
   #sample(seconds: number): void {

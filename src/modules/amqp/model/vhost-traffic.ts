@@ -1,3 +1,6 @@
+import type { Clock } from '../../../base/host.ts'
+import { RateCounter, RateIntervals } from '../../../base/rate-counter.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { QueueTotals } from '../../../broker/queues/model/queue-counts.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { isDirectReplyKey } from './direct-replies.ts'
@@ -15,8 +18,13 @@ class PublishCounts {
   routed = 0
   /** Messages without a destination, whether they were dropped or returned. */
   unroutable = 0
-  /** When the last of them came, if that is a problem; else 0. Set only for exchanges. */
+}
+
+class ExchangeCounts extends PublishCounts {
+  /** When the last unroutable message came, if that is a problem; else 0. */
   lastUnroutableMs = 0
+  receivedRate: RateCounter | undefined
+  unroutableRate: RateCounter | undefined
 }
 
 /** Client activity counters for all virtual hosts since the broker opened. The queue engine has the other counters. */
@@ -38,12 +46,14 @@ export class VhostTraffic extends PublishCounts {
   queuesDeclared = 0
   queuesCreated = 0
   queuesDeleted = 0
-  readonly #byExchange = new WeakMap<ExchangeDefinition, PublishCounts>()
-  readonly #nowMs: () => number
+  readonly #byExchange = new WeakMap<ExchangeDefinition, ExchangeCounts>()
+  readonly #clock: Clock
+  readonly #intervals: RateIntervals
 
-  constructor(nowMs: () => number) {
+  constructor(clock: Clock, scope: Scope) {
     super()
-    this.#nowMs = nowMs
+    this.#clock = clock
+    this.#intervals = new RateIntervals(clock, scope)
   }
 
   get dropped(): number {
@@ -57,7 +67,7 @@ export class VhostTraffic extends PublishCounts {
   }
 
   /** Returns an exchange's publish counters, or undefined before its first message. */
-  of(exchange: ExchangeDefinition): Readonly<PublishCounts> | undefined {
+  of(exchange: ExchangeDefinition): Readonly<ExchangeCounts> | undefined {
     return this.#byExchange.get(exchange)
   }
 
@@ -81,17 +91,21 @@ export class VhostTraffic extends PublishCounts {
     while (bodyBytes > (SIZE_CLASSES[size] ?? bodyBytes)) size++
     this.sizes[size] = (this.sizes[size] ?? 0) + 1
     if (!exchange) return
-    const own = this.#byExchange.get(exchange) ?? new PublishCounts()
+    const own = this.#byExchange.get(exchange) ?? new ExchangeCounts()
     if (own.received++ === 0) this.#byExchange.set(exchange, own)
     own.routed += routed
+    own.receivedRate ??= new RateCounter(this.#intervals)
+    own.receivedRate.add()
     if (!isUnroutable) return
     own.unroutable++
+    own.unroutableRate ??= new RateCounter(this.#intervals)
+    own.unroutableRate.add()
     // Other exchanges broadcast, and having no listeners is normal there, unless the message is mandatory.
     if (exchange.type === 'direct') this.#noteProblem(own, route.message)
   }
 
-  #noteProblem(counts: PublishCounts, { key }: QueueMessage): void {
-    if (!isTempTopicKey(key)) counts.lastUnroutableMs = this.#nowMs()
+  #noteProblem(counts: ExchangeCounts, { key }: QueueMessage): void {
+    if (!isTempTopicKey(key)) counts.lastUnroutableMs = this.#clock.nowMs()
   }
 }
 

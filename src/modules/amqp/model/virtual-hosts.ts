@@ -43,7 +43,7 @@ export class VirtualHosts {
     bindings: () => this.#parts.bytes.bindings,
   }
   readonly rates: QueueRates
-  readonly traffic: VhostTraffic = new VhostTraffic(() => this.#parts.clock.nowMs())
+  readonly traffic: VhostTraffic
   readonly replies: DirectReplies
   extension: VhostExtension | undefined
   /** Whether a virtual host belongs to another group or is moving there. `VhostDirectory` sets this. */
@@ -58,6 +58,7 @@ export class VirtualHosts {
   constructor(parts: VirtualHostsParts) {
     const { engine } = parts
     this.replies = new DirectReplies(parts.random)
+    this.traffic = new VhostTraffic(parts.clock, parts.scope)
     this.rates = new QueueRates({
       ...parts,
       totals: () => engine.totals,

@@ -13,14 +13,12 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
   const { clock } = broker.host
   const connections = new Set<KafkaConnection>()
   const stop = broker.clients.addListSource(function* () {
-    const members = broker.clients.consumerGroups.flatMap(({ clients, name }) =>
-      clients.flatMap(
-        ({ clientId }) =>
-          (coordinator.groupOf(name)?.members.get(clientId) ?? coordinator.remote.memberOf(name, clientId))
-            ?.declared ?? [],
-      ),
+    const members = broker.clients.consumerGroups.flatMap(
+      ({ name }) => coordinator.groupOf(name)?.members.all ?? coordinator.remote.membersOf(name),
     )
-    const inGroups = new Set(members.map(({ address, clientId }) => clientProcessKeyOf(clientId, address)))
+    const inGroups = new Set(
+      members.map(({ declared }) => clientProcessKeyOf(declared.clientId, declared.address)),
+    )
     for (const connection of connections) {
       const { address, fetchesAs, lastActiveMs, producesAs, software } = connection
       const rowOf = (kind: ListedClient['kind'], clientId: string): ListedClient => ({

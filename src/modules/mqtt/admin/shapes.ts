@@ -1,6 +1,7 @@
 import {
   booleanField,
   count,
+  decimal,
   objectOf,
   text,
   timeFields,
@@ -36,6 +37,8 @@ export const sessionShapes = {
     backlog: count('stored messages, also those in flight'),
     bytes: count('of their bodies'),
     dropped: count('since the last restart or leader change'),
+    inPerSecond: decimal('publishes of its connected client, over 5 s'),
+    outPerSecond: decimal('deliveries to that client'),
     takeovers: count('connections in a row that have replaced another with this client id'),
     takenFrom: text('the address of the last replaced connection'),
     hasWill: booleanField(),

@@ -1,5 +1,6 @@
 import { nameOfLoginKey } from '../../../auth/identity.ts'
 import { MqError } from '../../../base/errors.ts'
+import { RateCounter } from '../../../base/rate-counter.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { hostBytes } from '../../../protocol/message/message-codec.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
@@ -37,6 +38,8 @@ export class ConnectedClient extends SessionSender<ClientParts> implements Sessi
   isResumed = false
   /** Set if this connection has replaced another: how many did so in a row, when (engine time), and whose it was. */
   takeovers: { readonly count: number; readonly lastMs: number; readonly address: string } | undefined
+  /** The rate of the client's publishes. Undefined before the first. */
+  inRate: RateCounter | undefined
   #bornHost: Buffer | undefined
 
   constructor(parts: ClientParts, session: Session, link: SessionLink, request: ConnectRequest) {
@@ -61,7 +64,7 @@ export class ConnectedClient extends SessionSender<ClientParts> implements Sessi
   }
 
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult {
-    const { hasMemory, pipeline, setup, table } = this.parts
+    const { hasMemory, intervals, pipeline, setup, table } = this.parts
     this.#requireOpen()
     const isRepeated = qos === 2 && this.session.packetIds?.has(packetId)
     pipeline.outcome = isRepeated ? (setup.bridge?.onDuplicate(message.key, this) ?? 0) : 0
@@ -75,8 +78,10 @@ export class ConnectedClient extends SessionSender<ClientParts> implements Sessi
     if (pipeline.mustWait(this.clientId))
       throw new MqError('busy', 'too many messages are being routed. Try again')
     const result = pipeline.publish(message, packDeliveryFlags(qos, isRetained, 0), this)
-    if (qos === 2 && (result === 'accepted' || result === 'noSubscribers'))
-      table.setPacketId(this.session, packetId, 0)
+    if (result !== 'accepted' && result !== 'noSubscribers') return result
+    if (qos === 2) table.setPacketId(this.session, packetId, 0)
+    this.inRate ??= new RateCounter(intervals)
+    this.inRate.add()
     return result
   }
 

@@ -38,6 +38,8 @@ export class SessionReports {
       backlog: backlogs.countOf(session),
       backlogBytes: backlogs.find(session)?.lists()[0]?.bytes ?? 0,
       inFlight: client?.inFlight ?? 0,
+      inPerSecond: client?.inRate?.perSecond ?? 0,
+      outPerSecond: client?.outRate?.perSecond ?? 0,
       dropped: session.dropped,
       takeovers: client?.takeovers?.count,
       takenFrom: client?.takeovers?.address,

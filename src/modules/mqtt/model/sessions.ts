@@ -1,5 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { HeapEstimators } from '../../../base/heap-budget.ts'
+import { RateIntervals } from '../../../base/rate-counter.ts'
 import { forEachInSteps, StepRunner, type Steps } from '../../../base/steps.ts'
 import { TimingWheel } from '../../../base/timing-wheel.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
@@ -70,6 +71,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
       scope,
       wheel: this.wheel,
       totals: this.totals,
+      intervals: new RateIntervals(clock, scope),
       setup: this,
     }
     const table = new SessionTable(base, (session) => this.#lifecycle.expire(session))

@@ -138,7 +138,8 @@ function poppedMessages(pops: PopService, modes: MessageRequestModes): InFlightM
     isPopping: (group, topic) => modes.of(topic, group).mode === 'POP',
     hasPopped: (group, topic) => pops.hasPopped(group, topic),
     heldCount: (offsets, queueId) => pops.heldCount(offsets, queueId),
-    orderedCount: (group, queue, nowMs) => pops.order.heldCount({ ...queue, group }, nowMs),
+    orderedCount: (group, { queueId, topic }, nowMs) =>
+      pops.order.heldCount({ topic, queueId, group }, nowMs),
     heldSinceMs: (offsets, queueId) => pops.heldSinceMs(offsets, queueId),
     forEachHeld: (offsets, queueId, add) => pops.forEachHeld(offsets, queueId, add),
     isNeededByOthers: (retryTopic, owner) => pops.retries.isNeededByOthers(retryTopic, owner),

@@ -20,8 +20,18 @@ const list = verb('exchange', 'list', {
   mcp: { about: 'AMQP exchanges with their types.', paging: 'own' },
   run: async (context, input) =>
     pageTable(await askHosts(context, amqpCalls.TERN_LIST_EXCHANGES, input), input, {
-      shown: ['exchange', 'type', 'isDurable', 'isInternal', 'unroutable', 'policy', 'arguments'],
-      spare: ['isInternal', 'isDurable', 'policy'],
+      shown: [
+        'exchange',
+        'type',
+        'isDurable',
+        'isInternal',
+        'inPerSecond',
+        'unroutable',
+        'unroutablePerSecond',
+        'policy',
+        'arguments',
+      ],
+      spare: ['isInternal', 'isDurable', 'unroutablePerSecond', 'inPerSecond', 'policy'],
     }),
 })
 

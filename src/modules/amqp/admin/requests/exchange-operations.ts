@@ -54,7 +54,9 @@ function rowOf(host: VirtualHost, exchange: ExchangeDefinition): object {
   return {
     ...{ vhost: host.name, exchange: name || DEFAULT_EXCHANGE, type, isDurable, isAutoDelete, isInternal },
     published: counts?.received ?? 0,
+    inPerSecond: counts?.receivedRate?.perSecond ?? 0,
     unroutable: counts?.unroutable ?? 0,
+    unroutablePerSecond: counts?.unroutableRate?.perSecond ?? 0,
     arguments: exchange.arguments,
     policy: host.exchanges.policiesOf(exchange).policy,
   }

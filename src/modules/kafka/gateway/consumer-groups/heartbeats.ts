@@ -65,13 +65,13 @@ export class HeartbeatHandler {
       return this.#removeFromPausedGroup(name, request, declared)
     if (isJoin)
       return this.#coordinator.withRemotePresence(name, () =>
-        this.#applyHeartbeat(this.#admit(name, request, declared), request, declared),
+        this.#applyHeartbeat(this.#admit(name, request, declared), request, declared, caller),
       )
     const moreBytes = subscriptionBytesOf(declared) - subscriptionBytesOf(before ?? declared)
     const denial =
       moreBytes > 0 && this.#coordinator.sizeDenial((live?.group.members.bytes ?? 0) + moreBytes, moreBytes)
     if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
-    return this.#applyHeartbeat(this.#requireGroup(name), request, declared)
+    return this.#applyHeartbeat(this.#requireGroup(name), request, declared, caller)
   }
 
   #find(name: string): LiveConsumerGroup | undefined {
@@ -100,13 +100,18 @@ export class HeartbeatHandler {
     return { ...declared, topics: [...new Set([...declared.names, ...matches])].sort() }
   }
 
-  #applyHeartbeat(live: LiveConsumerGroup, request: Request, declared: Subscription): Response {
+  #applyHeartbeat(
+    live: LiveConsumerGroup,
+    request: Request,
+    declared: Subscription,
+    caller?: KafkaCaller,
+  ): Response {
     const memberId = request.memberId || live.newMemberId(declared.clientId)
     const owned = request.owned ? fromWire(request.owned) : undefined
     const member = live.group.heartbeat({ ...request, memberId, declared, owned }, live.nowMs)
     this.#coordinator.changed(live)
     if (typeof member === 'string') throw refusalOf(member)
-    live.listed.recordHeartbeat(member)
+    live.listed.recordHeartbeat(member, caller?.connection.caller.user)
     const assignment = member.hasConfirmed ? null : { topics: toWire(member.assigned) }
     return { memberId, epoch: member.epoch, heartbeatMs: this.#heartbeatIntervalOf(live, member), assignment }
   }

@@ -132,6 +132,7 @@ describe('a fetch session', () => {
     const { generation, memberId } = await kafka.ask(JoinGroup, joining, 0)
     const assignments = [{ memberId, assignment: encodeAssignment([{ topic: 'orders', partitions: [700] }]) }]
     await kafka.ask(SyncGroup, { groupId: 'billing', generation, memberId, assignments })
+    broker.offsets.of('billing', 'orders').commit(700, 0)
     const views = t.mock.method(broker.views, 'of')
     for (const topics of [[], topicsAt([[700, 1]])]) {
       const waiting = consumer.send({ maxWaitMs: 60_000, topics })

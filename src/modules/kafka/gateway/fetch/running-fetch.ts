@@ -138,7 +138,7 @@ export class RunningFetch {
       if (session.isEmpty) return
       const { of, wanted } = cached
       const topic = this.#topics.get(of) ?? this.#addTopic(of, wanted)
-      const entry = this.#addPartition(topic, wanted)
+      const entry = this.#addPartition(topic, wanted, cached)
       topic.cached.push(cached)
       if (entry instanceof FetchedPartition) {
         cached.follow(this.#parts.watches, entry.queue)
@@ -163,12 +163,26 @@ export class RunningFetch {
     return topic
   }
 
-  #addPartition({ entries, found }: TopicEntries, wanted: RequestedPartition): PartitionEntry {
+  #addPartition(
+    { entries, found }: TopicEntries,
+    wanted: RequestedPartition,
+    cached?: SessionPartition,
+  ): PartitionEntry {
     const entry = this.#findPartition(found, wanted)
     entries.push(entry)
     if (entry instanceof FetchedPartition) this.#partitions.push(entry)
     else this.#reader.isComplete = true
+    // Keep the partition active in its session, so that the next fetch confirms the position.
+    if (entry instanceof FetchedPartition && this.#recordPosition(entry) && cached) cached.isChanged = true
     return entry
+  }
+
+  /** Shows the tools how far a group has got before its first commit. @returns as `QueueActivity.recordPosition` */
+  #recordPosition({ from, of: { offsets, topic }, queue: { queueId } }: FetchedPartition): boolean {
+    if (!offsets || offsets.get(queueId) !== undefined) return false
+    const { broker, groups } = this.#parts
+    const isCertain = groups.isMatched(this.#call.connection, topic.name, queueId)
+    return offsets.activity.recordPosition(queueId, from, isCertain, broker.host.clock.monoMs())
   }
 
   /** Waits until the last stable offsets are known after a broker start. Clients would take a low one for the end. */

@@ -46,7 +46,7 @@ export class ClassicMembership {
     }
   }
 
-  sync(name: string, request: SyncRequest, answer: (result: SyncResult) => void): void {
+  sync(name: string, request: SyncRequest, answer: (result: SyncResult) => void, user?: string): void {
     const live = this.#find(name)
     const bytes = [...request.assignments.values()].reduce((sum, { length }) => sum + length, 0)
     const denial = live && this.#coordinator.sizeDenial(bytes, bytes)
@@ -55,18 +55,20 @@ export class ClassicMembership {
       this.#coordinator.logDenial(name, live.group.classic.members.find(request)?.declared.address, denial)
       answer(refusedSync(denial.error))
     } else {
+      const member = live.group.members.get(request.memberId)
+      if (member) live.listed.recordHeartbeat(member, user)
       live.group.classic.sync(request, live.nowMs, answer)
       this.#coordinator.changed(live)
     }
   }
 
-  heartbeat(name: string, claim: GenerationClaim): GroupError {
+  heartbeat(name: string, claim: GenerationClaim, user?: string): GroupError {
     const live = this.#find(name)
     if (!live) return 'UNKNOWN_MEMBER_ID'
     const error = live.group.classic.heartbeat(claim, live.nowMs)
     const member = live.group.members.get(claim.memberId)
     if (!member) return error
-    live.listed.recordHeartbeat(member)
+    live.listed.recordHeartbeat(member, user)
     if (live.group.type !== 'classic') this.#convertIfReady(live)
     // REBALANCE_IN_PROGRESS makes a member of a paused group commit what it has processed, and join again.
     return error === 'NONE' && this.#coordinator.isPaused(name, member.declared.topics)

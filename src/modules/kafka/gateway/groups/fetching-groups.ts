@@ -67,6 +67,11 @@ export class FetchingGroups {
     return reader && this.#offsets.find(reader.group, name)
   }
 
+  /** Whether a connection is matched to the member that is assigned a queue. If not, `find` has only guessed. */
+  isMatched(connection: FetchConnection, topic: string, queueId: number): boolean {
+    return this.#byFetcher.get(connection)?.get(topic)?.partitions.has(queueId) === true
+  }
+
   /** Replaces a member's partitions. Its known fetch connections are kept for the topics that it still reads. */
   assigned(member: object, { clientId, group, ip, partitions: byTopic }: Assignment): void {
     const client = clientKeyOf(ip, clientId)

@@ -9,6 +9,7 @@ import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
 import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { requireOffsetRoom } from '../../../../broker/topics/offsets/offset-room.ts'
 import { RESTORED_FILE } from '../../../../broker/topics/replication/log-takeover.ts'
+import { lagsOf } from '../../../../monitoring/consumer-lags.ts'
 import type { GroupReport } from '../../../../protocol/body/reports.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import { ConsumeProgress } from '../../../rocketmq/model/admin/consume-progress.ts'
@@ -17,11 +18,13 @@ import { rocketmqModel } from '../../../rocketmq/model/rocketmq-model.ts'
 import { TestPops } from '../../../rocketmq/test-kit/test-pops.ts'
 import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { kafkaState } from '../../model/kafka-state.ts'
+import { fetchOf } from '../../test-kit/test-fetches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { ApiVersions } from '../api-versions.ts'
 import type { RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
 import { KafkaGateway } from '../kafka-gateway.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
@@ -515,4 +518,65 @@ describe('a group of both protocols', () => {
     await join(kafka)
     assert.deepEqual(await committed(kafka), [1, ''])
   })
+})
+
+describe('a group before its first commit', () => {
+  /** A member that fetches in a session. `after` lets seconds pass with heartbeats, and returns lag and stalled seconds. */
+  async function reader(t: TestContext) {
+    const kafka = await open(t)
+    const claim = await join(kafka, JoinGroup.versionMax, { ...JOIN, sessionTimeoutMs: 30_000 })
+    let session = { sessionId: 0, sessionEpoch: 0 }
+    const fetch = async (...offsets: number[]): Promise<void> => {
+      const { sessionId } = await kafka.ask(Fetch, fetchOf(TOPIC, offsets, session), 12)
+      session = { sessionId, sessionEpoch: session.sessionEpoch + 1 }
+    }
+    const after = async (seconds: number): Promise<(number | undefined)[]> => {
+      await heartbeat(kafka, claim)
+      await kafka.test.clock.advance(seconds * 1000)
+      const { lag, stalledMs } = (await report(kafka))?.topics.find(({ topic }) => topic === STORED) ?? {}
+      const measured = (await lagsOf(kafka.test.broker)).find(({ topic }) => topic === STORED)
+      assert.equal(measured?.behind, lag)
+      return [lag, stalledMs && Math.round(stalledMs / 1000)]
+    }
+    return { kafka, claim, fetch, after }
+  }
+
+  it('stands still if its member has only fetched ahead, and moves with each further fetch', async (t) => {
+    const { after, claim, fetch, kafka } = await reader(t)
+    assert.deepEqual(await after(1), [undefined, undefined])
+    await fetch(0, 0)
+    await fetch(3)
+    assert.deepEqual(await after(5), [5, 5])
+    await fetch(5)
+    assert.deepEqual(await after(2), [2, 2])
+    // a request in a session does not name a partition whose offset is the same
+    await fetch()
+    assert.deepEqual(await after(2), [0, undefined])
+    await fetch(1)
+    await commit(kafka, claim, 4)
+    assert.deepEqual(await after(1), [1, 1])
+  })
+
+  it('has no lag from before the start of its member, nor from the fetch of a client with the same id', async (t) => {
+    const { after, claim, fetch, kafka } = await reader(t)
+    await fetch(5, 0)
+    await kafka.settled((await kafka.connect()).ask(Fetch, fetchOf(TOPIC, [0]), 12))
+    assert.deepEqual(await after(5), [0, undefined])
+    const topics = [{ name: TOPIC, partitions: [{ partition: 1, offset: 0 }] }]
+    await kafka.ask(OffsetCommit, { groupId, ...claim, topics })
+    assert.deepEqual(await after(5), [0, undefined])
+    await kafka.test.send({ topic: STORED })
+    assert.deepEqual(await after(3), [1, 3])
+  })
+
+  for (const [how, lag] of [
+    ['leaves', undefined],
+    ['stops responding', 5],
+  ] as const)
+    it(`has the lag ${lag} after its member ${how}`, async (t) => {
+      const { after, claim, fetch, kafka } = await reader(t)
+      await fetch(0, 0)
+      if (how === 'leaves') await leave(kafka, claim)
+      assert.deepEqual([(await after(31))[0], (await report(kafka))?.members], [lag, []])
+    })
 })

@@ -37,6 +37,15 @@ export interface MemberParts extends GatewayParts {
   readonly notices?: MemberListPublisher
 }
 
+/** Maximum length of the client id prefix in a member id. Client ids can be long; member ids are sent often. */
+export const ID_PREFIX_LENGTH_MAX = 200
+
+/** A member's name in the tools. Members of the newer protocols choose a random id, so their client id is put first. */
+function shownIdOf({ declared: { clientId, instanceId }, id }: GroupMember): string {
+  const name = clientId.slice(0, ID_PREFIX_LENGTH_MAX)
+  return id.startsWith(name) || (instanceId && id.startsWith(instanceId)) ? id : `${name}-${id}`
+}
+
 /** Registers one group's members in the broker's client list, from which all tools and metrics read them. */
 export class ListedMembers {
   /** Whether a member is assigned a partition that this broker does not know yet. */
@@ -79,7 +88,8 @@ export class ListedMembers {
       peer,
       language,
       versionText: software.version,
-      clientId: member.id,
+      clientId: shownIdOf(member),
+      user: this.#listed.member(connectionId)?.user,
       channel: NO_OP_CHANNEL,
     })
     this.#listed.heartbeat(
@@ -90,11 +100,14 @@ export class ListedMembers {
     )
   }
 
-  recordHeartbeat(member: GroupMember): void {
-    this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs())
+  /** @param user who has sent it. Only the coordinator knows that, and it is not stored */
+  recordHeartbeat(member: GroupMember, user?: string): void {
+    this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs(), user)
   }
 
-  remove(member: GroupMember): void {
+  /** @param hasFailed whether it stopped responding. The messages that it has not processed then remain a lag */
+  remove(member: GroupMember, hasFailed = false): void {
+    if (!hasFailed) this.#forgetPositions(member)
     this.#listed?.remove(this.#ids.get(member) ?? -1)
     this.#ids.delete(member)
     this.#parts.notices?.changed(this.#name)
@@ -121,11 +134,19 @@ export class ListedMembers {
 
   /** Called when the group has no members. */
   clear(): void {
-    for (const member of this.#ids.keys()) this.#parts.fetching.left(member)
+    for (const member of this.#ids.keys()) {
+      this.#forgetPositions(member)
+      this.#parts.fetching.left(member)
+    }
     if (this.#listed) this.#parts.broker.clients.release(this.#listed)
     this.#listed = undefined
     this.#ids.clear()
     this.#parts.notices?.changed(this.#name)
+  }
+
+  #forgetPositions(member: GroupMember): void {
+    for (const { activity } of this.#parts.broker.offsets.statesOfGroup(this.#name))
+      activity.forgetPositions(this.#ids.get(member) ?? -1)
   }
 
   /** Records that a member reads its assigned local queues. @returns their ids, by topic */

@@ -2,10 +2,7 @@ import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import { type GroupType, NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import type { CoordinatedGroup, GroupMember, LeaveReason } from './coordinated-group.ts'
-import { ListedMembers, type MemberParts } from './listed-members.ts'
-
-/** Maximum length of the client id prefix in a member id. Client ids can be long; member ids are sent often. */
-const ID_PREFIX_LENGTH_MAX = 200
+import { ID_PREFIX_LENGTH_MAX, ListedMembers, type MemberParts } from './listed-members.ts'
 
 /** Longest timer delay. Kafka Streams sets a rebalance timeout of 2^31 - 1 ms, which could overflow a timer. */
 const TIMER_MS_MAX = 3_600_000
@@ -64,10 +61,10 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   }
 
   left(member: GroupMember, why: LeaveReason): void {
-    this.listed.remove(member)
+    const hasFailed = why !== 'left' && why !== 'replaced'
+    this.listed.remove(member, hasFailed)
     const fields = { group: this.name, member: member.id, peer: member.declared.address, reason: why }
-    if (why === 'left' || why === 'replaced')
-      this.parts.log.debug(fields, 'a Kafka member has left its group')
+    if (!hasFailed) this.parts.log.debug(fields, 'a Kafka member has left its group')
     else
       this.parts.log.warn(fields, 'removed a Kafka member from its group, because it did not answer in time')
   }

@@ -121,8 +121,11 @@ export function memberHandlers(coordinator: GroupCoordinator, membership: Classi
       handle: (request, call) => {
         const name = requireGroup(call, request.groupId, ['Sub'])
         const assignments = new Map(request.assignments.map((each) => [each.memberId, each.assignment]))
-        membership.sync(name, { ...request, assignments }, (result) =>
-          call.respond({ ...result, errorCode: ErrorCode[result.error] }),
+        membership.sync(
+          name,
+          { ...request, assignments },
+          (result) => call.respond({ ...result, errorCode: ErrorCode[result.error] }),
+          call.connection.caller.user,
         )
         return undefined
       },
@@ -133,9 +136,10 @@ export function memberHandlers(coordinator: GroupCoordinator, membership: Classi
       role: 'coordinator',
       permissions: 'perItem',
       audit: 'none',
-      handle: (request, call) => ({
-        errorCode: ErrorCode[membership.heartbeat(requireGroup(call, request.groupId, ['Sub']), request)],
-      }),
+      handle: (request, call) => {
+        const name = requireGroup(call, request.groupId, ['Sub'])
+        return { errorCode: ErrorCode[membership.heartbeat(name, request, call.connection.caller.user)] }
+      },
       refuse: (_, { errorCode }) => ({ errorCode }),
     }),
     defineHandler({

@@ -49,8 +49,8 @@ export class RemoteMembers {
         this.#rememberGroup(name, { lease: '', sessionMs, members: [] })
   }
 
-  memberOf(name: string, id: string): GroupMember | undefined {
-    return this.#groups.get(name)?.members.get(id)
+  membersOf(name: string): GroupMember[] {
+    return [...(this.#groups.get(name)?.members.values() ?? [])]
   }
 
   drop(name: string): void {

@@ -4,6 +4,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import { type AckBatch, type AckRequest, AckType } from './share-api.ts'
 import type { Acknowledgements } from './share-cursor.ts'
+import type { SharePartition } from './share-partition.ts'
 import { consumedTopic, type LedPartition, ledPartition, type ShareParts } from './share-parts.ts'
 import type { ShareSession } from './share-sessions.ts'
 
@@ -73,7 +74,20 @@ function acknowledgePartition(
   if (!partition?.acknowledge(session, verdicts))
     return { errorCode, errorMessage: 'the member does not hold these records. Their locks may have expired' }
   session.trackLocks(partition)
+  if (verdicts.renewed[0] === partition.cursor.start) recordHolder(parts, session, partition)
   return DONE
+}
+
+/** Lets the tools name the member that holds a partition back by renewing the lock of its first unfinished record. */
+function recordHolder(
+  { broker }: ShareParts,
+  { group, memberId }: ShareSession,
+  { offsets, queue }: SharePartition,
+): void {
+  const holder = broker.clients
+    .consumerGroup(group)
+    ?.clients.find(({ clientId }) => clientId.endsWith(memberId))
+  if (holder) offsets.activity.recordPull(queue.queueId, holder.connectionId, 0)
 }
 
 /** Groups acknowledged offsets into finished, released and renewed. Undefined if the batches are invalid. */

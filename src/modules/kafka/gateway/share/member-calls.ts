@@ -144,6 +144,7 @@ class ShareMembers {
     const known = this.#find(name)
     const live = known && !names ? known : this.#admit(name, memberId, declared)
     const member = live.group.heartbeat(memberId, declared)
+    live.listed.recordHeartbeat(member, caller.connection.caller.user)
     this.#coordinator.changed(live)
     return {
       memberId,

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
+import type { MemberReport } from '../../../../protocol/body/reports.ts'
 import { type BatchForm, itInBothForms } from '../../test-kit/both-forms.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
@@ -79,6 +81,23 @@ describe('a share fetch', () => {
     assert.deepEqual([await ann.ack(0, 2, ACCEPT), offsetOf(kafka)], [ErrorCode.COORDINATOR_NOT_AVAILABLE, 0])
     full.mock.restore()
     assert.deepEqual([await ann.ack(0, 2, ACCEPT), offsetOf(kafka)], [NONE, 3])
+  })
+
+  it('shows the lag at the member that renews the lock of the first record, by its client id', async (t) => {
+    const [kafka, ann] = await opened(t, 'whole')
+    await produce(kafka, 3)
+    await ann.fetch()
+    assert.equal(await ann.ack(0, 0, RENEW), NONE)
+    const { value } = await GroupReports.of(kafka.test.broker)
+      .each(() => true)
+      .next()
+    assert.deepEqual(
+      value?.members?.map(({ client, lag }: MemberReport) => [client, lag]),
+      [
+        ['test-ann', 3],
+        ['test-bob', undefined],
+      ],
+    )
   })
 
   it('refuses invalid acknowledgements and session epochs', async (t) => {

@@ -94,7 +94,6 @@ export class ShareGroup implements CoordinatedGroup {
     const isSame = known !== undefined && isDeepStrictEqual(known.declared, declared)
     const member = isSame ? known : this.#putMember(id, declared)
     this.#renew(member)
-    this.#live.listed.recordHeartbeat(member)
     if (
       !isSame ||
       declared.topics.some((name) => this.#topicStamps.get(name) !== stampOf(this.#topicOf(name)))

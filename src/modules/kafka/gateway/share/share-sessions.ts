@@ -55,6 +55,10 @@ export class ShareSession {
     return nextMs
   }
 
+  get memberId(): string {
+    return this.key.slice(this.group.length + 1)
+  }
+
   stop(): void {
     this.#timer.cancel()
     this.fetch?.cancel()

@@ -42,8 +42,20 @@ const listVerb = verb('session', 'list', {
   async run(context, input) {
     const page = await askSessions<VhostPage<SessionRow>>(context, sessionCalls.TERN_LIST_SESSIONS, input)
     return pageTable({ ...page, items: page.items.map((row) => cellsOf(context, row)) }, input, {
-      shown: ['session', 'state', 'since', 'user', 'address', 'subscriptions', 'backlog', 'bytes', 'dropped'],
-      spare: ['address', 'since', 'bytes', 'user'],
+      shown: [
+        'session',
+        'state',
+        'since',
+        'user',
+        'address',
+        'subscriptions',
+        'backlog',
+        'bytes',
+        'dropped',
+        'inPerSecond',
+        'outPerSecond',
+      ],
+      spare: ['address', 'since', 'bytes', 'outPerSecond', 'inPerSecond', 'user'],
     })
   },
 })

@@ -18,6 +18,8 @@ const FIELD_BY_SORT_ORDER = {
   bytes: 'backlogBytes',
   dropped: 'dropped',
   subscriptions: 'subscriptionCount',
+  inPerSecond: 'inPerSecond',
+  outPerSecond: 'outPerSecond',
 } as const
 
 export const sessionOperations: SessionOperations<RequestName> = {
@@ -93,6 +95,7 @@ function rowOf(session: SessionReport): SessionRow {
   return {
     ...{ session: session.clientId, state: stateOf(session), sinceMs, user, ...link },
     ...{ subscriptions: session.subscriptionCount, backlog, bytes: session.backlogBytes, inFlight, dropped },
+    ...{ inPerSecond: session.inPerSecond, outPerSecond: session.outPerSecond },
     ...(expirySeconds !== NO_EXPIRY_SECONDS && { expirySeconds }),
     ...(session.takeovers && { takeovers: session.takeovers, takenFrom: session.takenFrom }),
     hasWill,

@@ -63,8 +63,7 @@ export class Backlogs implements QueueOwner {
   /** The number of queued messages, including those in flight. */
   countOf(owner: Subscriber): number {
     const queue = this.find(owner)
-    const status = queue && this.#parts.engine.statusOf(queue)
-    return status ? status.ready + status.unacked : 0
+    return queue ? this.#parts.engine.backlogOf(queue) : 0
   }
 
   /** Why the subscriber's queue cannot take a message with these delivery flags now, or undefined if it can. */

@@ -1,4 +1,5 @@
 import { DELIVERY_BYTES } from '../../../../base/heap-budget.ts'
+import { RateCounter } from '../../../../base/rate-counter.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
@@ -18,6 +19,8 @@ export abstract class SessionSender<Parts extends DeliveryParts>
 {
   readonly priority = 0
   readonly permit: SessionPermit
+  /** The rate of deliveries. Undefined before the first. */
+  outRate: RateCounter | undefined
   readonly #inFlightMax: number
   readonly #qos2Max: number
   #phase: 'new' | 'flowing' | 'ended' = 'new'
@@ -138,13 +141,15 @@ export abstract class SessionSender<Parts extends DeliveryParts>
     packetId: number,
     isDuplicate: boolean,
   ): DropReason | undefined {
-    const { totals } = this.parts
+    const { intervals, totals } = this.parts
     // QoS 0 is at most once, so never resend it.
     if (isDuplicate && packetId === 0) return 'offline'
     if (!this.permit.mayReceive(message.key, message)) return 'denied'
     const identifiers =
       (note & ALL_IDENTIFIERS_FLAG) === 0 ? undefined : identifiersOf(this.session, message.key)
     if (!this.link.send(message, note, packetId, isDuplicate, identifiers)) return 'tooLarge'
+    this.outRate ??= new RateCounter(intervals)
+    this.outRate.add()
     totals.sent++
     totals.sentBytes += message.bodyBytes
     return undefined

@@ -1,5 +1,6 @@
 import type { HeapBudget, MemoryKind, MemoryRequester } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
+import type { RateIntervals } from '../../../../base/rate-counter.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { TimingWheel } from '../../../../base/timing-wheel.ts'
 import type { QueueShape } from '../../../../broker/queues/model/queue.ts'
@@ -41,6 +42,7 @@ export interface BaseParts {
   readonly engine: QueueEngine
   readonly wheel: TimingWheel
   readonly totals: SessionTotals
+  readonly intervals: RateIntervals
   readonly setup: SessionSetup
   readonly memory: HeapBudget
   /** Whether the heap budget and MQTT's own memory limit allow `bytes` more. @param factor scales MQTT's limit */

@@ -2,7 +2,15 @@
 
 import type { JsonTable, MessageContent } from '../../../amqp/model/types/vhost-reports.ts'
 
-export const SESSION_ORDERS = ['name', 'backlog', 'bytes', 'dropped', 'subscriptions'] as const
+export const SESSION_ORDERS = [
+  'name',
+  'backlog',
+  'bytes',
+  'dropped',
+  'subscriptions',
+  'inPerSecond',
+  'outPerSecond',
+] as const
 
 export const SESSION_STATES = ['connected', 'offline'] as const
 

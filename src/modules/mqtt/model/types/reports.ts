@@ -59,6 +59,9 @@ export interface SessionReport {
   readonly backlog: number
   readonly backlogBytes: number
   readonly inFlight: number
+  /** The rates at which the connected client publishes and gets messages. */
+  readonly inPerSecond: number
+  readonly outPerSecond: number
   /** The number of messages dropped for this session since this broker's takeover. */
   readonly dropped: number
   /** How many connections in a row have replaced another, and the address of the last replaced one. */

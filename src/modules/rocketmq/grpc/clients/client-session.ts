@@ -146,12 +146,13 @@ export class ClientSession {
     const { members } = this.#parts.broker.feature(rocketmqModel)
     // Heartbeats create groups, which only a master may do.
     if (role.isSlave) return
-    const { address, clientId, version: versionText } = this.caller
+    const { address, clientId, user, version: versionText } = this.caller
     const language = LANGUAGES[this.#language] ?? this.#language
     const client = clientOf({
       peer: { id: this.id, address },
       clientId,
       language,
+      user,
       versionText,
       channel: this.#channel,
     })

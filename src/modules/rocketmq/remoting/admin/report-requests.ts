@@ -64,7 +64,9 @@ export function reportHandlers(
       const group = request.optionalText('group') || undefined
       // `Get` permission on a group includes seeing the names of its topics.
       const visible = group === undefined ? senders.visibleInReports(request) : undefined
-      return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request), visible }))
+      const detail = detailOf(request)
+      const showsUser = detail === 'members' ? visibilityOf(request).seesClientsOf : undefined
+      return responseOf(await groups.page({ ...pageOf(request), group, detail, visible, showsUser }))
     },
     [RequestCode.TERN_COUNT_PARKED]: async () => ({ extFields: { count: String(await parked.read()) } }),
     [RequestCode.TERN_REPORT_DESTINATIONS]: async (request) => {

@@ -45,6 +45,7 @@ export function clientHandlers(
         isRelayed: peer.isRelayed ?? false,
         language,
         version,
+        user: senders.callerOf(request).user,
         ...(request.optionalText('library') === OWN_LIBRARY && { library: OWN_LIBRARY }),
         channel: {
           ...clientChannelOf(channels, peer.id, settings),

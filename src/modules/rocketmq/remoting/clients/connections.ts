@@ -29,7 +29,7 @@ import type { HandlersByCode, Request, Response } from '../../../../protocol/fra
 import { CLOSED_COUNT, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts'
-import { type ListedClient, WITH_LISTED } from '../../../../protocol/model/listed-client.ts'
+import { LIST_IS_CUT, WITH_LISTED } from '../../../../protocol/model/listed-client.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { ConnectionBudget } from '../../../../transport/connection-budget.ts'
 import { NOTHING_VISIBLE, type Visibility } from '../../../contract/management.ts'
@@ -38,6 +38,7 @@ import { subscriptionOf } from '../../model/pull/implicit-subscription.ts'
 import { tableBody } from '../reply/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { consumeResultOf, runningInfoOf } from './foreign-clients.ts'
+import { listedClients } from './listed-clients.ts'
 
 /** Sends requests from the broker to its clients. */
 export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
@@ -100,21 +101,22 @@ export function connectionHandlers(
         }
       return { code: ResponseCode.SYSTEM_ERROR, remark: `the producer group[${group}] not exist` }
     },
-    [RequestCode.GET_ALL_PRODUCER_INFO]: (request) => {
+    [RequestCode.GET_ALL_PRODUCER_INFO]: async (request) => {
       const { version } = request
+      const visibility = request.boolean(WITH_LISTED) ? visibilityOf(request) : undefined
       const table = clients.producerGroupNames.map((group) => {
         const producers = clients.producers(group).map(({ client, heartbeatMs }) => ({
           clientId: client.clientId,
           remoteIP: `/${client.address}`,
           ...kindOf(client, version),
           lastUpdateTimestamp: heartbeatMs,
+          user: client.user && visibility?.seesClientsOf?.(client.user) ? client.user : undefined,
         }))
         return [group, producers] as const
       })
-      const listed = request.boolean(WITH_LISTED)
-        ? visibleClients(clients.listed(), visibilityOf(request))
-        : undefined
-      return { body: encodeProducerTable(new Map(table), listed) }
+      const found = visibility && (await listedClients(broker, visibility, request.optionalText('contains')))
+      const body = encodeProducerTable(new Map(table), found?.listed)
+      return { body, ...(found?.isCut && { extFields: { [LIST_IS_CUT]: 'true' } }) }
     },
     [RequestCode.QUERY_TOPICS_BY_CONSUMER]: (request) => {
       const { host, port } = settings.advertised
@@ -133,16 +135,6 @@ export function connectionHandlers(
       }
     },
   }
-}
-
-/** Leaves out the clients, users and destinations that the modules hide from a sender. */
-function visibleClients(all: readonly ListedClient[], visibility: Visibility): ListedClient[] {
-  return all.flatMap(({ session, ...client }) => {
-    if (session !== undefined && !visibility.sees({ kind: 'session', name: session })) return []
-    if (session === undefined && client.user !== undefined && !visibility.seesClientsOf?.(client.user))
-      return { ...client, user: undefined, uses: undefined }
-    return { ...client, uses: client.uses?.filter((each) => visibility.sees(each)) }
-  })
 }
 
 /** Handles the admin requests that the broker forwards to a client. */

@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createConnection } from 'node:net'
+import { describe, it } from 'node:test'
+import { generate } from 'mqtt-packet'
+import { endpointOf } from '#ternmq/base/written/address.ts'
+import { ConsumerGroupHeartbeat } from '#ternmq/modules/kafka/gateway/consumer-groups/consumer-api.ts'
+import { encodeSubscription } from '#ternmq/modules/kafka/gateway/groups/consumer-protocol.ts'
+import { JoinGroup, SyncGroup } from '#ternmq/modules/kafka/gateway/groups/member-calls.ts'
+import { SaslAuthenticate, SaslHandshake } from '#ternmq/modules/kafka/gateway/sasl/sasl-api.ts'
+import { ShareGroupHeartbeat } from '#ternmq/modules/kafka/gateway/share/member-calls.ts'
+import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { ClientType } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
+import { signedBy, TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
+import { LISTED_DEVICES_MAX } from '#ternmq/protocol/model/listed-client.ts'
+import { dial } from '../gateways/drivers/driver.ts'
+import { eventually } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+import { Operator } from './operator.ts'
+
+describe('the client list', () => {
+  it('has the users of RocketMQ clients and Kafka members, for those who may see them [sweep]', async (t) => {
+    const settings = {
+      ...GUARDED,
+      grpcServerPort: '0',
+      kafkaListenPort: '0',
+      kafkaInitialRebalanceDelayMs: '0',
+    }
+    const system = await TestSystem.start(t, { settings })
+    const cli = new Operator(system)
+    cli.credentials = ROOT
+    await cli.does(
+      'topic create orders --queues 1',
+      'acl create-user watcher --password watcher-secret',
+      'acl grant User:watcher Cluster:* Get',
+    )
+    const client = await system.client(ROOT)
+    await client.producer({ group: 'sends' }).send({ topic: 'orders', body: 'x' })
+    void client.consumer({ group: 'pulls', topic: 'orders' }).run(() => undefined)
+
+    const grpc = new TestGrpcClient(
+      await dial(system.addressOf('grpc')),
+      signedBy(ROOT.accessKey, ROOT.secretKey),
+    )
+    t.after(() => grpc.destroy())
+    await grpc.ask('Heartbeat', { group: { name: 'pops' }, clientType: ClientType.SIMPLE_CONSUMER })
+
+    const kafka = new TestKafkaClient(await dial(system.addressOf('kafka')))
+    await kafka.ask(SaslHandshake, { mechanism: 'PLAIN' })
+    await kafka.ask(SaslAuthenticate, { authBytes: Buffer.from(`\0${ROOT.accessKey}\0${ROOT.secretKey}`) })
+    const protocols = [{ name: 'range', metadata: encodeSubscription(['orders']) }]
+    const join = { groupId: 'classic', sessionTimeoutMs: 60_000, protocolType: 'consumer', protocols }
+    const { generation, memberId } = await kafka.ask(JoinGroup, join, 0)
+    await kafka.ask(SyncGroup, { groupId: 'classic', generation, memberId })
+    const member = { memberId: 'random', names: ['orders'] }
+    await kafka.ask(ConsumerGroupHeartbeat, {
+      groupId: 'consumer',
+      ...member,
+      rebalanceTimeoutMs: 60_000,
+      owned: [],
+    })
+    await kafka.ask(ShareGroupHeartbeat, { groupId: 'share', ...member })
+
+    const all = [
+      'grpc pops',
+      'kafka classic',
+      'kafka consumer',
+      'kafka share',
+      'remoting pulls',
+      'remoting sends',
+    ]
+    const found = async (flags = ''): Promise<string[]> =>
+      (await cli.sees(`client list${flags}`, 'protocol', 'group', 'user')).sort()
+    await eventually(async () =>
+      assert.deepEqual(
+        await found(' --contains ROOT'),
+        all.map((each) => `${each} root`),
+      ),
+    )
+    assert.deepEqual(await cli.sees('client list --contains random', 'client'), [
+      'test-random',
+      'test-random',
+    ])
+    cli.credentials = { accessKey: 'watcher', secretKey: 'watcher-secret' }
+    assert.deepEqual([await found(), await found(' --contains root')], [all.map((each) => `${each} `), []])
+  })
+
+  it('says when it leaves devices out, and finds each of them [sweep]', async (t) => {
+    const system = await TestSystem.start(t, { settings: { mqttListenPort: '0' } })
+    const cli = new Operator(system)
+    const long = `${'x'.repeat(300)}-end`
+    const ids = [...Array.from({ length: LISTED_DEVICES_MAX }, (_, index) => `pump-${index}`), 'pump', long]
+    for (const clientId of ids) {
+      const socket = createConnection(endpointOf(system.addressOf('mqtt')))
+      t.after(() => socket.destroy())
+      socket.write(generate({ cmd: 'connect', clientId }))
+      await once(socket, 'data')
+    }
+    const search = async (text: string): Promise<[string[], boolean]> => {
+      const { error, out } = await cli.run('client', 'list', '--json', ...(text ? ['--contains', text] : []))
+      const rows: { client: string }[] = JSON.parse(out)
+      return [rows.map(({ client }) => client), /only 1000 MQTT clients/.test(error)]
+    }
+    assert.deepEqual(await search(''), [ids.slice(0, LISTED_DEVICES_MAX).sort(), true])
+    assert.deepEqual(await search('PUMP-'), [ids.slice(0, LISTED_DEVICES_MAX).sort(), false])
+    const [withPump, isCut] = await search('pump')
+    assert.deepEqual([withPump.includes('pump'), isCut], [true, true])
+    assert.deepEqual(await search('x-end'), [[long.slice(0, 255)], false])
+    const [address = ''] = await cli.sees('session show pump', 'address')
+    assert.deepEqual(await search(address), [['pump'], false])
+  })
+})
