@@ -187,12 +187,13 @@ class GroupReportBuilder {
     const { groups, inFlight, retryOwners, topics } = this.#parts.broker
     const group = this.#config.groupName
     const backlogs: TopicBacklog[] = []
+    const mayHavePopRetries = topics.mayHavePopRetries(group)
     // The loop also visits the retry topics that it adds to the set.
     for (const name of names.add(retryTopicOf(group))) {
       const topic = topics.get(name)
       if (!topic) continue
       backlogs.push(await this.#backlogIn(topic))
-      if (topic.isRetry) continue
+      if (topic.isRetry || !mayHavePopRetries) continue
       // A pop retry topic with a version 1 name (`%RETRY%group_topic`) can also belong to another group.
       for (const retry of retryOwners.popRetryTopicsOf(group, name))
         if (topics.get(retry) && (!groups.get(groupOfTopic(retry) ?? '') || inFlight.hasPopped(group, name)))

@@ -21,6 +21,21 @@ describe('TopicTable', () => {
     await moved.close()
   })
 
+  it('knows which groups can have a retry topic for pops, in both namings and after a restart', async (t) => {
+    const test = BrokerFixture.open()
+    const { topics } = test.broker
+    for (const name of ['a_b_orders', 'c+orders', 'c_jobs', 'd']) topics.ensure(`%RETRY%${name}`, {})
+    const found = ({ broker }: BrokerFixture): string[] =>
+      ['a_b', 'c', 'd', 'e'].filter((group) => broker.topics.mayHavePopRetries(group))
+    assert.deepEqual(found(test), ['a_b', 'c'])
+    await test.close()
+    const restarted = BrokerFixture.open({ host: test.host })
+    t.after(() => restarted.close())
+    assert.deepEqual(found(restarted), ['a_b', 'c'])
+    restarted.broker.topics.deleteAll(['%RETRY%a_b_orders', '%RETRY%c_jobs'])
+    assert.deepEqual(found(restarted), ['c'])
+  })
+
   it('creates a topic for all types of messages, but none of a group or of the system', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())

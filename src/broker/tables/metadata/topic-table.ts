@@ -24,6 +24,7 @@ import {
   isVhostTopic,
   PUBLIC_STREAM_PREFIX,
   replyTopicOf,
+  retryTopicOf,
   SystemTopic,
 } from '../../../protocol/model/names.ts'
 import type { PartitionLayout } from '../../../protocol/model/partition-layout.ts'
@@ -135,6 +136,8 @@ export class TopicTable implements LargeMetadataTable {
   #topics = new Map<string, Topic>()
   /** Increases when a topic is added or removed. */
   #changeCount = 0
+  /** The number of retry topics that can be those of pops, by `stemOf` their group. */
+  readonly #popRetryCounts = new Map<string, number>()
   readonly #changeListeners = new Set<(configs: readonly TopicConfig[]) => void>()
   readonly #removalListeners = new Set<(topic: Topic) => void>()
   /** Topics that sends have created since the start, and that still exist. */
@@ -188,6 +191,11 @@ export class TopicTable implements LargeMetadataTable {
 
   get(name: string): Topic | undefined {
     return this.#topics.get(name)
+  }
+
+  /** False if a group has no retry topic for pops, which saves two lookups for each topic that it reads. */
+  mayHavePopRetries(group: string): boolean {
+    return this.#popRetryCounts.has(stemOf(retryTopicOf(group)))
   }
 
   /** @throws MqError topicNotExist */
@@ -517,6 +525,7 @@ export class TopicTable implements LargeMetadataTable {
     this.ids.reset()
     for (const topic of added) if (topic.queues.isForgotten) topics.set(topic.name, this.#newTopic(topic))
     for (const name of removed) this.#remove(name)
+    for (const topic of added) this.#countPopRetries(topic, 1)
     this.#topics = topics
     this.#changeCount++
     for (const [topic, row] of kept) this.#change(topic, row)
@@ -529,6 +538,7 @@ export class TopicTable implements LargeMetadataTable {
     if (!topic) return
     topic.isDeleted = true
     this.#accountMemory(topic, -1)
+    this.#countPopRetries(topic, -1)
     this.ids.removed(topic)
     this.#topics.delete(name)
     this.#changeCount++
@@ -566,8 +576,17 @@ export class TopicTable implements LargeMetadataTable {
     this.#topics.set(topic.name, topic)
     this.ids.added(topic)
     this.#accountMemory(topic, 1)
+    this.#countPopRetries(topic, 1)
     this.#changeCount++
     return topic
+  }
+
+  #countPopRetries({ isRetry, name }: Topic, change: number): void {
+    const stem = isRetry ? stemOf(name) : name
+    if (stem === name) return
+    const count = (this.#popRetryCounts.get(stem) ?? 0) + change
+    if (count > 0) this.#popRetryCounts.set(stem, count)
+    else this.#popRetryCounts.delete(stem)
   }
 
   #change(topic: Topic, { config, storedId }: TopicRow): void {
@@ -605,4 +624,9 @@ export class TopicTable implements LargeMetadataTable {
       isDeleted: false,
     }
   }
+}
+
+/** Cuts a retry topic's name at the first character that can separate a group from a topic. */
+function stemOf(name: string): string {
+  return name.replace(/[_+].*/, '')
 }
