@@ -4,6 +4,7 @@ import { apiVerbsOf } from '#ternmq/admin/calls/offers.ts'
 import { adminCalls } from '#ternmq/auth/requests/admin-call.ts'
 import { asQuery } from '#ternmq/auth/requests/declaration.ts'
 import { anyUser } from '#ternmq/auth/requests/rights.ts'
+import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { LeftoverMessageSearch } from '#ternmq/cluster/drain/remains.ts'
 import { toolsOf } from '#ternmq/mcp/tools.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
@@ -40,13 +41,15 @@ describe('a module that src/ does not know', () => {
     )
   })
 
-  it('cannot start with a request code that is taken', async (t) => {
+  it('cannot start with a request code that is taken, and then leaves no timer', async (t) => {
+    const timers = t.mock.method(RealClock.prototype, 'after')
     const calls = Object.values(adminCalls({ LINE_PURGE: [31_108, asQuery(anyUser)] }))
     const moreModules = [{ ...bare, name: 'clash', requests: { calls, handlers: () => ({}) } }]
     await assert.rejects(
       TestSystem.start(t, { moreModules }),
       /TERN_PURGE_QUEUE and LINE_PURGE both have the code 31108/,
     )
+    assert.equal(timers.mock.callCount(), 0)
   })
 
   it('cannot start without a module that it uses', async (t) => {

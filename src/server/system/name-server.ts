@@ -31,6 +31,8 @@ export function makeNamesrvGateway({
   readonly users: UserGate
 }): NamesrvGateway {
   const { bindAddress, brokerClusterName: clusterName, namesrvDirectPort, namesrvPort } = config.values
+  // This can throw, so it precedes the NameServer, whose timer nobody would stop.
+  const requests = new RequestTable(config.modules.flatMap((each) => each.requests?.calls ?? []))
   const nameServer = new NameServer({
     host,
     hasOwnBrokers,
@@ -57,7 +59,7 @@ export function makeNamesrvGateway({
   })
   const guard = {
     access,
-    requests: new RequestTable(config.modules.flatMap(({ requests }) => requests?.calls ?? [])),
+    requests,
     sources: new SourceAddresses(auth.originKey),
     showsSetting: (name: string): boolean => config.isShown(name),
   }
