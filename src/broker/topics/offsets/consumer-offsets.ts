@@ -24,12 +24,15 @@ import type { Traffic } from '../../tables/counts/traffic.ts'
 import type { LargeMetadataTable } from '../../tables/metadata/metadata.ts'
 import { FilterHistory } from '../clients/filter-history.ts'
 import type { OffsetMetadata } from './offset-metadata.ts'
-import { QueueActivity } from './queue-activity.ts'
+import { type PositionCount, QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
 
 /** Estimated memory for the offsets and counters of one group in a topic with a few queues. */
 const STATE_BYTES = 1536
+
+/** Estimated memory for a member's position in a queue without an offset. */
+const POSITION_BYTES = 144
 
 /** Maximum size of a commit's journal line, without the topic and group names. */
 const LINE_NUMBERS_BYTES = 80
@@ -56,7 +59,7 @@ export class GroupTopicState {
   implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
   /** Traffic counters for the messages that the group has fetched. */
   readonly gets = new QueueTraffic()
-  readonly activity = new QueueActivity()
+  readonly activity: QueueActivity
   readonly filters = new FilterHistory()
   /** Traffic counters for messages that the group sent back for a retry. Undefined if there were none. */
   backs: Traffic | undefined
@@ -89,7 +92,8 @@ export class GroupTopicState {
   #snapshot: GroupOffsets | undefined
   readonly #listener: CommitListener | undefined
 
-  constructor(group: string, topic: string, listener?: CommitListener) {
+  constructor(group: string, topic: string, listener?: CommitListener, positions?: PositionCount) {
+    this.activity = new QueueActivity(positions)
     this.group = group
     this.topic = topic
     this.#listener = listener
@@ -121,6 +125,7 @@ export class GroupTopicState {
     if (this.#snapshot) this.#offsets = this.#offsets.slice()
     this.#snapshot = undefined
     putOffset(this.#offsets, queueId, offset)
+    this.activity.forgetPosition(queueId)
   }
 
   /** Replaces all offsets, and forgets the pop ranges and rewinds, without a line in the journal. */
@@ -240,6 +245,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
    */
   readonly #pendingResets = new Map<string, Map<number, number>>()
   readonly #resetCounts = new ResetCounts()
+  readonly #positions: PositionCount = { count: 0, hasRoom: () => !this.#memory.isScarce }
 
   /** @param addWork runs a callback in this turn, before any response is sent */
   constructor(clock: Clock, addWork: (callback: () => void) => void, memory: HeapBudget = new HeapBudget()) {
@@ -255,7 +261,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const key = keyOf(topic, group)
     this.#lastFoundState = this.#offsets.get(key)
     if (this.#lastFoundState) return this.#lastFoundState
-    const offsets = new GroupTopicState(group, topic, this.#listener)
+    const offsets = new GroupTopicState(group, topic, this.#listener, this.#positions)
     this.#offsets.set(key, offsets)
     this.#byGroup.add(offsets.group, offsets)
     this.#byTopic.add(offsets.topic, offsets)
@@ -274,7 +280,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   get memoryBytes(): number {
-    return this.#offsets.size * STATE_BYTES
+    return this.#offsets.size * STATE_BYTES + this.#positions.count * POSITION_BYTES
   }
 
   /** Returns the state of a group in a topic, or undefined if there is none. */
@@ -501,6 +507,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
 
   #forget(key: string, offsets: GroupTopicState): void {
     offsets.isDeleted = true
+    offsets.activity.close()
     this.#offsets.delete(key)
     this.#byGroup.delete(offsets.group, offsets)
     this.#byTopic.delete(offsets.topic, offsets)

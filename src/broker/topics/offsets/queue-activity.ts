@@ -8,6 +8,13 @@ interface ReadPosition {
   fetched: number
 }
 
+/** Counts the read positions of all groups of a broker, for its memory budget. */
+export interface PositionCount {
+  count: number
+  /** Whether the budget has room for another position. */
+  hasRoom(): boolean
+}
+
 /** A group's latest pulls and commits in the queues of a topic. Used by reports, and not stored. */
 export class QueueActivity {
   wasPopped = false
@@ -18,6 +25,12 @@ export class QueueActivity {
   /** Range of messages that the filter has rejected in the last pull, by queue id. */
   #rejected: Map<number, { from: number; end: number }> | undefined
   #positions: Map<number, ReadPosition> | undefined
+  /** Without it, no position is recorded. */
+  #allPositions: PositionCount | undefined
+
+  constructor(allPositions?: PositionCount) {
+    this.#allPositions = allPositions
+  }
 
   get hasPositions(): boolean {
     return this.#positions !== undefined
@@ -31,6 +44,10 @@ export class QueueActivity {
   recordPosition(queueId: number, offset: number, isCertain: boolean, monoMs: number): boolean {
     const [puller = -1, known] = [this.pullerOf(queueId), this.#positions?.get(queueId)]
     if (puller < 0) return false
+    if (!known) {
+      if (!this.#allPositions?.hasRoom()) return false
+      this.#allPositions.count++
+    }
     if (known?.puller !== puller) {
       this.#positions = (this.#positions ?? new Map()).set(queueId, { puller, done: offset, fetched: offset })
       this.moved(queueId, monoMs)
@@ -49,11 +66,23 @@ export class QueueActivity {
     return known && known.puller === this.pullerOf(queueId) ? known.done : undefined
   }
 
-  /** Called when a member has left of its own accord, so that no message waits for it. */
+  /** Called when the group gets an offset in a queue. */
+  forgetPosition(queueId: number): void {
+    if (!this.#positions?.delete(queueId)) return
+    if (this.#allPositions) this.#allPositions.count--
+    if (this.#positions.size === 0) this.#positions = undefined
+  }
+
+  /** Called when a member is gone. No message waits for it, because the next one decides anew where to start. */
   forgetPositions(connectionId: number): void {
     for (const [queueId, { puller }] of this.#positions ?? [])
-      if (puller === connectionId) this.#positions?.delete(queueId)
-    if (this.#positions?.size === 0) this.#positions = undefined
+      if (puller === connectionId) this.forgetPosition(queueId)
+  }
+
+  /** Called when the group's state in the topic is deleted. A running fetch may still have it, and must add nothing. */
+  close(): void {
+    for (const queueId of this.#positions?.keys() ?? []) this.forgetPosition(queueId)
+    this.#allPositions = undefined
   }
 
   recordPull(queueId: number, connectionId: number, offset: number): void {

@@ -569,14 +569,53 @@ describe('a group before its first commit', () => {
     assert.deepEqual(await after(3), [1, 3])
   })
 
-  for (const [how, lag] of [
-    ['leaves', undefined],
-    ['stops responding', 5],
-  ] as const)
-    it(`has the lag ${lag} after its member ${how}`, async (t) => {
+  for (const how of ['leaves', 'stops responding'])
+    it(`has no lag and no positions after its member ${how}`, async (t) => {
       const { after, claim, fetch, kafka } = await reader(t)
+      const { offsets } = kafka.test.broker
+      const bytes = offsets.memoryBytes
       await fetch(0, 0)
       if (how === 'leaves') await leave(kafka, claim)
-      assert.deepEqual([(await after(31))[0], (await report(kafka))?.members], [lag, []])
+      assert.deepEqual([(await after(31))[0], (await report(kafka))?.members], [undefined, []])
+      assert.deepEqual([offsets.find(GROUP, STORED)?.hasBegun, offsets.memoryBytes], [false, bytes])
     })
+
+  it('is charged for each position until the commit in its partition', async (t) => {
+    const { claim, fetch, kafka } = await reader(t)
+    const { offsets } = kafka.test.broker
+    const bytes = offsets.memoryBytes
+    await fetch(0, 0)
+    await fetch(3)
+    const charged = offsets.memoryBytes - bytes
+    assert.ok(charged > 0)
+    await commit(kafka, claim, 3)
+    assert.equal(offsets.memoryBytes - bytes, charged / 2)
+    await commit(kafka, claim, 0, '', 1)
+    assert.deepEqual(
+      [offsets.find(GROUP, STORED)?.activity.hasPositions, offsets.memoryBytes],
+      [false, bytes],
+    )
+  })
+
+  it('is charged for no position in a deleted topic', async (t) => {
+    const { fetch, kafka } = await reader(t)
+    const { offsets } = kafka.test.broker
+    await fetch(0, 0)
+    const { activity } = offsets.find(GROUP, STORED) ?? assert.fail()
+    offsets.topicDeleted(STORED)
+    // A running fetch can still have the state.
+    activity.recordPosition(0, 0, true, 0)
+    assert.equal(offsets.memoryBytes, 0)
+  })
+
+  it('gets no position while memory is scarce', async (t) => {
+    const { after, fetch, kafka } = await reader(t)
+    const { memory } = kafka.test.broker
+    const untrack = memory.track({ other: () => memory.limitBytes * 0.7 })
+    await fetch(0, 0)
+    assert.deepEqual(await after(1), [undefined, undefined])
+    untrack()
+    await fetch(3)
+    assert.deepEqual(await after(1), [2, 1])
+  })
 })

@@ -41,7 +41,7 @@ export interface MemberParts extends GatewayParts {
 export const ID_PREFIX_LENGTH_MAX = 200
 
 /** A member's name in the tools. Members of the newer protocols choose a random id, so their client id is put first. */
-function shownIdOf({ declared: { clientId, instanceId }, id }: GroupMember): string {
+export function shownIdOf(id: string, clientId: string, instanceId?: string | null): string {
   const name = clientId.slice(0, ID_PREFIX_LENGTH_MAX)
   return id.startsWith(name) || (instanceId && id.startsWith(instanceId)) ? id : `${name}-${id}`
 }
@@ -72,7 +72,7 @@ export class ListedMembers {
 
   registerMember(member: GroupMember): void {
     const { broker, budget } = this.#parts
-    const { address, software, topics } = member.declared
+    const { address, clientId, instanceId, software, topics } = member.declared
     const connectionId = this.#ids.get(member) ?? budget.nextId()
     this.#ids.set(member, connectionId)
     this.#parts.notices?.changed(this.#name)
@@ -88,7 +88,7 @@ export class ListedMembers {
       peer,
       language,
       versionText: software.version,
-      clientId: shownIdOf(member),
+      clientId: shownIdOf(member.id, clientId, instanceId),
       user: this.#listed.member(connectionId)?.user,
       channel: NO_OP_CHANNEL,
     })
@@ -105,9 +105,8 @@ export class ListedMembers {
     this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs(), user)
   }
 
-  /** @param hasFailed whether it stopped responding. The messages that it has not processed then remain a lag */
-  remove(member: GroupMember, hasFailed = false): void {
-    if (!hasFailed) this.#forgetPositions(member)
+  remove(member: GroupMember): void {
+    this.#forgetPositions(member)
     this.#listed?.remove(this.#ids.get(member) ?? -1)
     this.#ids.delete(member)
     this.#parts.notices?.changed(this.#name)

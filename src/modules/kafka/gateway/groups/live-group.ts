@@ -61,10 +61,10 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   }
 
   left(member: GroupMember, why: LeaveReason): void {
-    const hasFailed = why !== 'left' && why !== 'replaced'
-    this.listed.remove(member, hasFailed)
+    this.listed.remove(member)
     const fields = { group: this.name, member: member.id, peer: member.declared.address, reason: why }
-    if (!hasFailed) this.parts.log.debug(fields, 'a Kafka member has left its group')
+    if (why === 'left' || why === 'replaced')
+      this.parts.log.debug(fields, 'a Kafka member has left its group')
     else
       this.parts.log.warn(fields, 'removed a Kafka member from its group, because it did not answer in time')
   }

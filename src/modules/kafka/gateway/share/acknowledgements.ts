@@ -2,6 +2,7 @@ import { type IdRanges, pushRange } from '../../../../broker/queues/model/id-ran
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
+import { shownIdOf } from '../groups/listed-members.ts'
 import { type AckBatch, type AckRequest, AckType } from './share-api.ts'
 import type { Acknowledgements } from './share-cursor.ts'
 import type { SharePartition } from './share-partition.ts'
@@ -43,7 +44,7 @@ export function acknowledge(
         partition,
         ...(acks.length === 0
           ? DONE
-          : acknowledgePartition(parts, session, ledPartition(parts, topic, partition, false), acks)),
+          : acknowledgePartition(parts, session, ledPartition(parts, topic, partition, false), acks, caller)),
       })),
     }
   })
@@ -54,6 +55,7 @@ function acknowledgePartition(
   session: ShareSession,
   led: LedPartition | number,
   acks: readonly AckBatch[],
+  caller: KafkaCaller,
 ): Outcome {
   if (typeof led === 'number') return { errorCode: led }
   const verdicts = acknowledgementsOf(acks)
@@ -74,7 +76,7 @@ function acknowledgePartition(
   if (!partition?.acknowledge(session, verdicts))
     return { errorCode, errorMessage: 'the member does not hold these records. Their locks may have expired' }
   session.trackLocks(partition)
-  if (verdicts.renewed[0] === partition.cursor.start) recordHolder(parts, session, partition)
+  if (verdicts.renewed[0] === partition.cursor.start) recordHolder(parts, session, partition, caller)
   return DONE
 }
 
@@ -83,10 +85,10 @@ function recordHolder(
   { broker }: ShareParts,
   { group, memberId }: ShareSession,
   { offsets, queue }: SharePartition,
+  caller: KafkaCaller,
 ): void {
-  const holder = broker.clients
-    .consumerGroup(group)
-    ?.clients.find(({ clientId }) => clientId.endsWith(memberId))
+  const shownId = shownIdOf(memberId, caller.clientId)
+  const holder = broker.clients.consumerGroup(group)?.clients.find(({ clientId }) => clientId === shownId)
   if (holder) offsets.activity.recordPull(queue.queueId, holder.connectionId, 0)
 }
 

@@ -84,19 +84,18 @@ describe('a share fetch', () => {
   })
 
   it('shows the lag at the member that renews the lock of the first record, by its client id', async (t) => {
-    const [kafka, ann] = await opened(t, 'whole')
+    const [kafka] = await opened(t, 'whole')
+    for (const memberId of ['11', 'a-1']) await TestSharer.join(kafka, memberId)
+    const holder = await TestSharer.join(kafka, '1')
     await produce(kafka, 3)
-    await ann.fetch()
-    assert.equal(await ann.ack(0, 0, RENEW), NONE)
+    await holder.fetch()
+    assert.equal(await holder.ack(0, 0, RENEW), NONE)
     const { value } = await GroupReports.of(kafka.test.broker)
       .each(() => true)
       .next()
     assert.deepEqual(
       value?.members?.map(({ client, lag }: MemberReport) => [client, lag]),
-      [
-        ['test-ann', 3],
-        ['test-bob', undefined],
-      ],
+      [...['ann', 'bob', '11', 'a-1'].map((id) => [`test-${id}`, undefined]), ['test-1', 3]],
     )
   })
 
