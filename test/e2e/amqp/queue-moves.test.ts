@@ -5,14 +5,25 @@ import { describe, it, type TestContext } from 'node:test'
 import { type ConfirmChannel, connect, type GetMessage } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { Caller } from '#ternmq/access/caller.ts'
+import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
+import type { Timer } from '#ternmq/base/host.ts'
 import { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
+import { ClientError } from '#ternmq/client/client-error.ts'
 import { amqpCalls } from '#ternmq/modules/amqp/admin/calls.ts'
+import { vhostMasterOf } from '#ternmq/modules/amqp/admin/commands/vhost-location.ts'
 import { VhostPermit } from '#ternmq/modules/amqp/model/access/vhost-permit.ts'
 import { BrokerProcess } from '../../harness/broker-process.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { TestSystem } from '../../harness/test-system.ts'
 import { GUARDED, ROOT } from '../guarded.ts'
 import { Operator } from '../operator.ts'
+
+/** Skips the pauses of a command. */
+class HastyClock extends RealClock {
+  override after(_delayMs: number, callback: () => void): Timer {
+    return super.after(0, callback)
+  }
+}
 
 async function channelAt(address: string, login = 'guest:guest'): Promise<ConfirmChannel> {
   const connection = await connect(`amqp://${login}@${address}`)
@@ -52,6 +63,54 @@ async function reject(channel: ConfirmChannel, queue: string, bodies: Iterable<s
     await eventually(async () => (await channel.checkQueue('dead')).messageCount > messageCount)
   }
 }
+
+describe('a move that loses a response', () => {
+  /** Moves from a queue of four messages, one at a time, and loses the connection at the second. */
+  async function interruptedMove(t: TestContext, flags: string, searchError?: Error) {
+    const { channel, cli } = await start(t)
+    await cli.does('queue create b', 'topic create orders --queues 1')
+    await fill(channel, 'a', 'abcd')
+    const seen = { batches: 0, searches: 0 }
+    cli.clock = new HastyClock()
+    cli.onRequest = ({ code, extFields }) => {
+      if (
+        code === amqpCalls.TERN_LOCATE_VHOST.code &&
+        seen.batches === 2 &&
+        ++seen.searches === 1 &&
+        searchError
+      )
+        throw searchError
+      if (extFields?.queue !== 'a' || ++seen.batches !== 2) return
+      // Publishers go on, so that a move without a fixed range finds more than it has counted.
+      for (const body of 'efgh') channel.sendToQueue('a', Buffer.from(body))
+      throw new ClientError('connectionLost', 'the connection is closed')
+    }
+    const { error, exitCode } = await cli.run(...`queue move a ${flags} --rate 1 --yes`.split(' '))
+    return { ...seen, error, exitCode }
+  }
+
+  it('stops if it goes into a topic and has a --max, because no range limits the lost batch', async (t) => {
+    const { batches, error, exitCode } = await interruptedMove(t, '--topic orders --max 5')
+    assert.deepEqual([batches, exitCode], [2, 1])
+    assert.match(error, /rest stays in the queue/)
+  })
+
+  it('continues in its range if the search finds no master at first, also for its virtual host', async (t) => {
+    const withoutBrokers = Object.create({ brokers: async () => [] })
+    const ofVhost: Error = await vhostMasterOf(withoutBrokers, 'shop', 'b').catch((error) => error)
+    for (const error of [new ClientError('notFound', 'no master'), ofVhost]) {
+      const { batches, exitCode } = await interruptedMove(t, '--to-queue b --max 5', error)
+      assert.deepEqual([batches, exitCode], [5, 0], error.message)
+    }
+  })
+
+  it('stops at once if that search is refused', async (t) => {
+    const refusal = new ClientError('noPermission', 'the user is disabled')
+    const { error, exitCode, searches } = await interruptedMove(t, '--to-queue b', refusal)
+    assert.match(error, /the user is disabled/)
+    assert.deepEqual([searches, exitCode], [1, 1])
+  })
+})
 
 describe('queue move', () => {
   it('moves a count of messages with their properties and routing keys', async (t) => {

@@ -6,6 +6,8 @@ import { ClientError } from '../../../../client/client-error.ts'
 import type { MovePart } from '../../model/types/vhost-reports.ts'
 import { HostRequests } from './host-requests.ts'
 
+const NO_MAX = Number.MAX_SAFE_INTEGER
+
 /** A move into a topic reports only `moved` and what is left, and always takes the first messages. */
 type Part = Partial<MovePart> & Pick<MovePart, 'ready' | 'unacked'> & { readonly moved?: number }
 
@@ -49,16 +51,15 @@ export async function inBatches(
 async function repeat(
   context: VerbContext,
   requests: HostRequests,
-  { max = Number.MAX_SAFE_INTEGER, rate = Number.POSITIVE_INFINITY }: Pace,
+  { max = NO_MAX, rate = Number.POSITIVE_INFINITY }: Pace,
 ): Promise<Totals> {
   const { clock, signal } = context
   const totals: Totals = { messages: 0, failed: 0, left: 0, origins: new Map(), failure: undefined }
-  let [range, total] = [{}, max]
+  let [range, total, mayRepeat] = [{}, max, false]
   while (!signal.aborted) {
     const startMs = clock.monoMs()
     const request = { ...range, max: Math.min(total - totals.messages, rate) }
-    // A batch may be repeated once the first response has fixed the range, and if all of that fits into `max`.
-    const part = await requests.ask<Part>(request, total < max).catch((error: unknown) => {
+    const part = await requests.ask<Part>(request, mayRepeat).catch((error: unknown) => {
       if (!(error instanceof ClientError) || totals.messages + totals.failed === 0) throw error
       totals.failure = `The command has stopped, and the rest stays in the queue: ${error.message}`
     })
@@ -68,6 +69,8 @@ async function repeat(
     total = Math.min(total, totals.messages + ready)
     if (totals.messages >= total || (end !== undefined && next === end)) return totals
     range = { next, end }
+    // A lost batch is not counted, so `max` holds only if a response has fixed a range that fits into it.
+    mayRepeat = max === NO_MAX || (end !== undefined && total < max)
     context.progress(totals.messages, total, 'messages')
     await pause(context, Math.max((1000 * messages) / rate - (clock.monoMs() - startMs), 0))
   }

@@ -40,7 +40,7 @@ export class HostRequests {
 
   #isTemporary(error: ClientError, mayRepeat: boolean): boolean {
     // During an election, the search for the broker finds no master.
-    if (this.#broker === undefined) return mayRepeat
+    if (this.#broker === undefined) return mayRepeat && (error.code === 'notFound' || isOutage(error))
     if (!isOutage(error) || error.code === 'notWritable') return false
     if (error.code === 'busy') return true
     this.hasLostResponse = true

@@ -1,6 +1,6 @@
 import { type Cluster, isMaster } from '../../../../admin/cluster/cluster.ts'
 import { isUnsupportedRequest } from '../../../../admin/cluster/unsupported-request.ts'
-import { MqError } from '../../../../base/errors.ts'
+import { ClientError } from '../../../../client/client-error.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import type { VhostLocation } from '../../model/types/vhost-reports.ts'
 import { amqpCalls } from '../calls.ts'
@@ -20,9 +20,9 @@ export async function masterOf(cluster: Cluster, group: string): Promise<string 
   return (await cluster.brokers()).find((each) => each.brokerName === group && isMaster(each))?.address
 }
 
-/** Returns the master address of a virtual host's group. @throws MqError busy if that group is down */
+/** Returns the master address of a virtual host's group. @throws ClientError busy if that group is down */
 export async function vhostMasterOf(cluster: Cluster, vhost: string, group: string): Promise<string> {
   const address = await masterOf(cluster, group)
   if (address !== undefined) return address
-  throw new MqError('busy', `vhost ${vhost} is on broker group ${group}, which has no running master`)
+  throw new ClientError('busy', `vhost ${vhost} is on broker group ${group}, which has no running master`)
 }
