@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createConnection } from 'node:net'
 import { describe, it } from 'node:test'
+import { connect } from 'amqplib'
 import { generate } from 'mqtt-packet'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import { ConsumerGroupHeartbeat } from '#ternmq/modules/kafka/gateway/consumer-groups/consumer-api.ts'
@@ -84,6 +85,49 @@ describe('the client list', () => {
     ])
     cli.credentials = { accessKey: 'watcher', secretKey: 'watcher-secret' }
     assert.deepEqual([await found(), await found(' --contains root')], [all.map((each) => `${each} `), []])
+  })
+
+  it('searches all that it shows of a client, and nothing that it hides [sweep]', async (t) => {
+    const settings = { ...GUARDED, amqpListenPort: '0', stompListenPort: '0' }
+    const system = await TestSystem.start(t, { settings })
+    const cli = new Operator(system)
+    cli.credentials = ROOT
+    await cli.does(
+      'queue create invoices',
+      'acl create-user watcher --password watcher-secret',
+      'acl grant User:watcher Cluster:* Get',
+    )
+    const connection = await connect(`amqp://root:root-secret@${system.addressOf('amqp')}`)
+    await (await connection.on('error', () => undefined).createChannel()).consume('invoices', () => undefined)
+    const socket = createConnection(endpointOf(system.addressOf('stomp')))
+    t.after(() => socket.destroy())
+    socket.write('CONNECT\naccept-version:1.2\nlogin:root\npasscode:root-secret\n\n\0')
+    await once(socket, 'data')
+    const found = async (text: string): Promise<string> => {
+      const rows = await cli.json<{ protocol: string }[]>('client', 'list', '--contains', text)
+      return rows
+        .map(({ protocol }) => protocol)
+        .sort()
+        .join()
+    }
+    const [version = ''] = await cli.sees('client list --contains amqp', 'version')
+    const shown = ['consumer', 'NODE_JS', 'node.js', version]
+    for (const text of [...shown, 'Invoices', 'queue invoices']) assert.equal(await found(text), 'amqp', text)
+    assert.equal(await found('root@'), 'amqp,stomp')
+
+    cli.credentials = { accessKey: 'watcher', secretKey: 'watcher-secret' }
+    assert.deepEqual(await cli.sees('client list', 'client'), await cli.sees('client list', 'address'))
+    for (const text of shown) assert.equal(await found(text), 'amqp', text)
+    for (const text of ['root', 'invoices']) assert.equal(await found(text), '', text)
+  })
+
+  it('finds a Kafka group by its own name and by its alias', async (t) => {
+    const system = await TestSystem.start(t, { settings: { kafkaListenPort: '0' } })
+    const [cli, kafka] = [new Operator(system), new TestKafkaClient(await dial(system.addressOf('kafka')))]
+    for (const [memberId, groupId] of Object.entries({ a: 'billing.v2', b: 'Büro:billing' }))
+      await kafka.ask(ShareGroupHeartbeat, { groupId, memberId, names: ['orders'] })
+    for (const [text, client] of Object.entries({ 'Billing.V2': 'a', 'billing%v2': 'a', 'üro:b': 'b' }))
+      assert.deepEqual(await cli.sees(`client list --contains ${text}`, 'client'), [`test-${client}`], text)
   })
 
   it('says when it leaves devices out, and finds each of them [sweep]', async (t) => {

@@ -128,6 +128,14 @@ describe('the overview', () => {
     assert.deepEqual(await cli.sees('status', 'backlog'), ['3'])
   })
 
+  it('finds a Kafka topic by its own name and by its alias, and a queue only by its name', async (t) => {
+    const { cli } = await start(t, { kafkaListenPort: '0' })
+    await cli.does('topic create shop.orders --queues 1', 'queue create shop%orders')
+    assert.deepEqual(await cli.sees('cluster search Shop.Ord', 'kind'), ['topic'])
+    assert.match((await cli.run('cluster', 'search', 'shop.orders')).out, /^topic +shop\.orders\b/m)
+    assert.deepEqual((await cli.sees('cluster search shop%ord', 'kind')).sort(), ['queue', 'topic'])
+  })
+
   it('takes the work queue behind a delay queue for no dead-letter queue', async (t) => {
     const site = await start(t)
     const channel = await site.channel('worker')

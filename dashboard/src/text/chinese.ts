@@ -368,7 +368,7 @@ export const chinese = {
   'None of these messages matches. The next page searches further.':
     '这一批消息都不符合条件。下一页会继续查找。',
   'Normal user': '普通用户',
-  'Name, user, address, group, protocol or library': '名称、用户、地址、组、协议或 SDK',
+  'Name, user, address, group, queue or library': '名称、用户、地址、组、队列或 SDK',
   'Name contains': '名称包含',
   'NameServer {address} does not respond.': 'NameServer {address} 无响应。',
   'None were found, but the dead letters of some groups are unknown.':

@@ -1,19 +1,10 @@
+import { LANGUAGE_TEXTS } from '../../protocol/model/listed-client.ts'
 import type { DecodeResult } from '../formats/schemas/body-schemas.ts'
 import { JsonOnly, type Row, type Value } from '../verb.ts'
 
 /** The words that people read in place of constants, by cell. `--json` and the API keep the constants. */
 const CONSTANT_TEXTS: Readonly<Record<string, ReadonlyMap<Value, string>>> = {
-  language: new Map([
-    ['OTHER', ''],
-    ['NODE_JS', 'Node.js'],
-    ['JAVA', 'Java'],
-    ['GO', 'Go'],
-    ['PYTHON', 'Python'],
-    ['RUST', 'Rust'],
-    ['RUBY', 'Ruby'],
-    ['CPP', 'C++'],
-    ['DOTNET', '.NET'],
-  ]),
+  language: LANGUAGE_TEXTS,
   type: new Map([['UNSPECIFIED', 'any']]),
   state: new Map([
     ['noMembers', 'no consumers'],

@@ -6,6 +6,7 @@ import {
   decodeListedClients,
   LIST_IS_CUT,
   type ListedClient,
+  useText,
   WITH_LISTED,
 } from '../../protocol/model/listed-client.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
@@ -42,7 +43,7 @@ export async function clientRows(
     const user = placed.find((each) => each.report.user)?.report.user
     return {
       ...{ client, kind, group, address, language, version, protocol, user, library },
-      uses: uses.map(({ kind, name }) => `${kind} ${name}`).join(', ') || undefined,
+      uses: uses.map(useText).join(', ') || undefined,
       useList: new JsonOnly(uses),
       brokers: placed.map(({ broker }) => broker.brokerName).join(', '),
       ...timeCells('lastHeartbeat', maxOf(placed.map((each) => each.report.heartbeatMs)) ?? 0, survey.clock),

@@ -309,7 +309,7 @@ const clientList = verb('client', 'list', {
     group: text('group', 'only this producer group or consumer group'),
     contains: text(
       'text',
-      'only clients with this text in their name, user, address, group, protocol or library',
+      'only clients with this text in their name, kind, group, address, user, uses, library, language, version or protocol',
     ),
     ...brokerOptions,
   },

@@ -1,5 +1,6 @@
 import { JsonFields } from '../json/json-fields.ts'
 import { DESTINATION_KINDS, type DestinationName } from './destinations.ts'
+import { storedNameSearch } from './written-names.ts'
 
 /** A client in one of its groups: a row of `ternmq client list`. */
 export interface ListedClient {
@@ -36,13 +37,33 @@ export const WITH_LISTED = 'withListed'
 /** Header field of its response: `true` if the broker has more MQTT clients that match. */
 export const LIST_IS_CUT = 'isCut'
 
-/** Returns a test of whether a client's name, user, address, group, protocol or library has a text, in any case. */
+/** The words that people read in place of the constants of languages. */
+export const LANGUAGE_TEXTS: ReadonlyMap<string, string> = new Map([
+  ['OTHER', ''],
+  ['NODE_JS', 'Node.js'],
+  ['JAVA', 'Java'],
+  ['GO', 'Go'],
+  ['PYTHON', 'Python'],
+  ['RUST', 'Rust'],
+  ['RUBY', 'Ruby'],
+  ['CPP', 'C++'],
+  ['DOTNET', '.NET'],
+])
+
+/** Names a destination that a client uses, such as `queue invoices`. */
+export function useText({ kind, name }: DestinationName): string {
+  return `${kind} ${name}`
+}
+
+/** Returns a test of whether any text in a client's row has a text, in any case. */
 export function clientSearch(contains = ''): (client: ListedClient) => boolean {
-  const sought = contains.toLowerCase()
-  return ({ address, client, group, library, protocol, session, user }) =>
-    [session ?? client, user, address, group, protocol, library].some((text) =>
-      text?.toLowerCase().includes(sought),
-    )
+  const [sought, isSoughtGroup] = [contains.toLowerCase(), storedNameSearch('group', contains)]
+  const has = (text: string | undefined): boolean => text?.toLowerCase().includes(sought) === true
+  return ({ address, client, group, kind, language, library, protocol, session, user, uses = [], version }) =>
+    [session ?? client, kind, user, address, protocol, library, version].some(has) ||
+    [language, LANGUAGE_TEXTS.get(language), group].some(has) ||
+    isSoughtGroup(group) ||
+    uses.some((each) => has(useText(each)))
 }
 
 /**

@@ -9,6 +9,13 @@ export function storedTopicNameOf(written: string): string {
   return dlqTopicOf(storedGroupNameOf(written.slice(DLQ_TOPIC_PREFIX.length)))
 }
 
+/** Returns a test of whether a stored name has a text in any case, as it is stored or as Kafka's clients write it. */
+export function storedNameSearch(kind: 'topic' | 'group', text: string): (stored: string) => boolean {
+  const alias = kind === 'topic' ? storedTopicNameOf(text) : storedGroupNameOf(text)
+  const sought = alias.toLowerCase()
+  return (stored) => stored.toLowerCase().includes(sought)
+}
+
 /** Returns the stored name for a group or transactional id that an operator has written. */
 export function storedGroupNameOf(written: string): string {
   return /^[\w%|-]*$/.test(written) ? written : groupAliasOf(written)

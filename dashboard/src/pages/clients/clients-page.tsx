@@ -38,7 +38,7 @@ export function ClientsPage(): ReactNode {
     <Page title={t('Clients')}>
       <SearchForm onSubmit={() => setParams(values)}>
         <TextInput
-          label={t('Name, user, address, group, protocol or library')}
+          label={t('Name, user, address, group, queue or library')}
           description={t('A search also finds the devices that a long list leaves out.')}
           {...text('contains')}
         />

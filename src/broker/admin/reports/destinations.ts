@@ -8,6 +8,7 @@ import {
   TROUBLE_KINDS,
   type Trouble,
 } from '../../../protocol/model/destinations.ts'
+import { storedNameSearch } from '../../../protocol/model/written-names.ts'
 import type { Broker } from '../../broker.ts'
 import type { Queue } from '../../queues/model/queue.ts'
 import type { QueueStatus } from '../../queues/model/queue-counts.ts'
@@ -89,11 +90,14 @@ export class Destinations {
     const slices = new ReportSlices(this.#broker)
     const totals = { backlog: 0, deadLetters: 0, bytes: 0 }
     const tops = ranksFor(contains).map((rank) => new TopItems<WithQueue<Destination>>(countMax, rank))
-    const sought = contains?.toLowerCase()
+    const sought = contains?.toLowerCase() ?? ''
+    const isSoughtTopic = storedNameSearch('topic', contains ?? '')
+    const isSought = ({ kind, name }: DestinationName): boolean =>
+      kind === 'topic' ? isSoughtTopic(name) : name.toLowerCase().includes(sought)
     // A search needs no sizes, whose first measurement opens all topic queues.
     const sizes = sought ? undefined : await this.#broker.retention.sizes.recent()
     const add = (each: WithQueue<Destination>): void => {
-      if ((sought && !each.name.toLowerCase().includes(sought)) || !(seesTotals || sees(each))) return
+      if ((sought && !isSought(each)) || !(seesTotals || sees(each))) return
       addAmounts(totals, each)
       // Check the rights last, because that costs more than all the rest.
       for (const top of tops) if (top.wants(each) && sees(each)) top.add(each)

@@ -32,7 +32,9 @@ export async function listedClients(
 function visiblePartOf(client: ListedClient, visibility: Visibility): ListedClient | undefined {
   const { session, user, uses } = client
   if (session !== undefined) return visibility.sees({ kind: 'session', name: session }) ? client : undefined
-  if (user !== undefined && !visibility.seesClientsOf?.(user))
-    return { ...client, user: undefined, uses: undefined }
-  return { ...client, uses: uses?.filter((each) => visibility.sees(each)) }
+  if (user === undefined || visibility.seesClientsOf?.(user))
+    return { ...client, uses: uses?.filter((each) => visibility.sees(each)) }
+  // A client of a virtual host that has chosen no name is named after its user.
+  const name = client.client.startsWith(`${user}@`) ? client.address : client.client
+  return { ...client, client: name, user: undefined, uses: undefined }
 }
