@@ -18,7 +18,10 @@ export async function exportedParts(cluster: Cluster, address: string): Promise<
 }
 
 /** Returns the parts with the names that users know in place of stored aliases. `apply` reads both forms. */
-export async function withShownNames(spelling: NameTranslator, parts: ExportedParts): Promise<ExportedParts> {
+export async function partsWithoutAliases(
+  spelling: NameTranslator,
+  parts: ExportedParts,
+): Promise<ExportedParts> {
   const { topics = {}, groups = {} } = parts as Partial<TopicsAndGroups>
   await spelling.loadFor('topic', Object.keys(topics))
   await spelling.loadFor('group', Object.keys(groups))

@@ -4,7 +4,7 @@ import type { BrokerAddress } from '../cluster/cluster.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import type { Change, ModuleChange } from '../cluster-file/change.ts'
-import { differenceOf, exportedParts, withShownNames } from '../cluster-file/exported-parts.ts'
+import { differenceOf, exportedParts, partsWithoutAliases } from '../cluster-file/exported-parts.ts'
 import { jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
 import { fetchModuleParts } from '../cluster-file/module-parts.ts'
 import { unevenPartitionsWarning } from '../cluster-file/partition-counts.ts'
@@ -58,7 +58,7 @@ const exportVerb = verb('', 'export', {
     const uneven = await unevenPartitionsWarning(cluster, masters, Object.keys(own.topics ?? {}))
     if (uneven) warn(uneven)
     const parts = { ...own, ...ofModules }
-    const yaml = yamlLines({ ...(await withShownNames(context.spelling, own)), ...ofModules })
+    const yaml = yamlLines({ ...(await partsWithoutAliases(context.spelling, own)), ...ofModules })
     if (input.file === undefined)
       return done(
         yaml,

@@ -416,7 +416,7 @@ export class QueueEngine implements BrokerFeature {
     this.#requireRun().dispatchers.getOne(queue, taker)
   }
 
-  /** Returns, how long each consumer has had unacknowledged messages and has settled none. Standby consumers are left out. */
+  /** Returns how long each consumer has had unacknowledged messages and has settled none. Standby consumers are left out. */
   stallsMsOf(queue: Queue): number[] {
     const consumers = this.#run?.dispatchers.find(queue)?.consumers
     const { nowMs } = this
