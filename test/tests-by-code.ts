@@ -31,7 +31,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'GET_LITE_GROUP_INFO',
     'TRIGGER_LITE_DISPATCH',
   ],
-  'test/e2e/rocketmq/deleted-letters.test.ts': ['TERN_DELETE_GROUP_LETTERS'],
+  'test/e2e/rocketmq/deleted-letters.test.ts': ['TERN_DELETE_GROUP_LETTERS', 'TERN_PREVIEW_GROUP_LETTERS'],
   'test/e2e/incident-verbs.test.ts': ['TERN_PURGE_TOPIC', 'TERN_PREVIEW_PURGE', 'TERN_CLOSE_CONNECTION'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/mqtt/mqtt-verbs.test.ts': [

@@ -59,6 +59,16 @@ export class FeatureLevel {
     return isTableFeature(name) && (level <= tableLevelOf(state) || state.used.includes(name))
   }
 
+  /** @throws MqError notSupported if `use` would, because of the feature's level */
+  check(feature: FormatFeature): void {
+    const { level, name } = feature
+    if (!this.#state.used.includes(name) && !this.allows(feature))
+      throw new MqError(
+        'notSupported',
+        `${name} needs feature level ${level}, but this broker has level ${this.#state.level}. Run: ternmq cluster upgrade`,
+      )
+  }
+
   /**
    * Call this before any data of a feature is stored. The first call raises the store's format.
    * @throws MqError notSupported below the feature's level, notWritable if the disk fails
@@ -66,11 +76,7 @@ export class FeatureLevel {
   use(feature: FormatFeature): void {
     const { level, name } = feature
     if (this.#state.used.includes(name)) return
-    if (!this.allows(feature))
-      throw new MqError(
-        'notSupported',
-        `${name} needs feature level ${level}, but this broker has level ${this.#state.level}. Run: ternmq cluster upgrade`,
-      )
+    this.check(feature)
     try {
       this.adopt({ ...this.#state, format: isTableFeature(name) ? 1 : level, used: [name] })
     } catch (cause) {

@@ -302,7 +302,10 @@ function isNamesrvNotReadyError(error: unknown): error is ClientError {
 }
 
 function isUnsupported(error: unknown): error is ClientError {
-  return error instanceof ClientError && error.code === 'notSupported'
+  // A broker below a feature's level knows the request, and its own text says what to do.
+  return (
+    error instanceof ClientError && error.code === 'notSupported' && !error.message.includes('feature level')
+  )
 }
 
 /** Builds the error for an unsupported request. Adds the request's name, as servers return only its number. */

@@ -259,25 +259,25 @@ async function queueRowsOf(context: VerbContext, broker: BrokerAddress): Promise
   }
 }
 
-/** Deletes the selected dead letters of a group, or only counts them. @returns their number */
+/** Deletes the selected dead letters of a group, or checks that it may. @returns their number */
 async function deleteSelected(
   context: VerbContext,
   choice: DeadLetterFilter,
   isDryRun: boolean,
 ): Promise<number> {
   const failover = new Failover(context)
+  const code = isDryRun ? RequestCode.TERN_PREVIEW_GROUP_LETTERS : RequestCode.TERN_DELETE_GROUP_LETTERS
   let count = 0
   for await (const { messages, place } of readDeadLetters(context, choice, failover, () => count)) {
     const { queueId, topic } = place.queue
     const body = Buffer.from(JSON.stringify({ offsets: messages.map(({ queueOffset }) => queueOffset) }))
     const request = (): Promise<unknown> =>
-      context.cluster.broker(place.address, RequestCode.TERN_DELETE_GROUP_LETTERS, { topic, queueId }, body)
-    const isDone =
-      isDryRun ||
-      (await failover.run(place, request).catch((error: unknown) => {
-        if (count > 0) context.warn(`${countText(count, 'dead letter')} had been deleted before the failure`)
-        throw error
-      }))
+      context.cluster.broker(place.address, code, { topic, queueId }, body)
+    const isDone = await failover.run(place, request).catch((error: unknown) => {
+      if (count > 0 && !isDryRun)
+        context.warn(`${countText(count, 'dead letter')} had been deleted before the failure`)
+      throw error
+    })
     if (isDone) count += messages.length
   }
   if (context.signal.aborted) context.warn('The command was interrupted. Run it again for the rest.')

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { DELETED_LETTERS, type FormatFeature } from '#ternmq/base/release.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { startCluster } from '../../harness/cluster.ts'
@@ -77,19 +78,49 @@ describe('single dead letters of a group', () => {
       [DLQ, ['x']],
     ] as const) {
       const [extFields, body] = [{ topic, queueId: '0' }, Buffer.from(JSON.stringify({ offsets }))]
-      const request = { code: RequestCode.TERN_DELETE_GROUP_LETTERS, extFields, body }
-      await assert.rejects(
-        client.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request),
-        /no such dead letters|integer/,
-      )
+      for (const code of [RequestCode.TERN_DELETE_GROUP_LETTERS, RequestCode.TERN_PREVIEW_GROUP_LETTERS])
+        await assert.rejects(
+          client.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, { code, extFields, body }),
+          /no such dead letters|integer/,
+        )
     }
     cli.credentials = { accessKey: 'bob', secretKey: 'bob-secret' }
-    await cli.fails('dlq delete billing --key a --yes', /Delete/)
+    for (const flag of ['--yes', '--dry-run']) await cli.fails(`dlq delete billing --key a ${flag}`, /Delete/)
     assert.equal(await listed(cli), 'ab')
     cli.credentials = ROOT
     await cli.does('dlq delete billing --key a --yes')
     const log = await cli.sees('broker audit --max 100', 'user', 'request', 'outcome', 'details')
     assert.match(log.join('\n'), /root TERN_DELETE_GROUP_LETTERS ok .*deletedCount=1/)
+  })
+
+  it('need the feature level also in a dry run, which uses no feature', async (t) => {
+    const system = await TestSystem.start(t)
+    const cli = new Operator(system)
+    await addLetters(await system.client(), cli, 'ab')
+    const { features } = system.broker?.store ?? assert.fail()
+    await cli.does('dlq delete billing --key a --dry-run')
+    assert.ok(!features.state.used.includes(DELETED_LETTERS.name))
+    t.mock.method(features, 'allows', ({ level }: FormatFeature) => level < DELETED_LETTERS.level)
+    for (const flag of ['--yes', '--dry-run'])
+      await cli.fails(`dlq delete billing --key a ${flag}`, /needs feature level 12/)
+  })
+
+  it('do not make up for missing letters of another range or queue', async (t) => {
+    const system = await TestSystem.start(t)
+    const [client, cli] = [await system.client(), new Operator(system)]
+    await addLetters(client, cli, 'abcx')
+    await client.admin.createTopic({ topic: DLQ, queueCount: 2 })
+    await eventually(() => cli.does(`message send ${DLQ} x --queue 1`))
+    assert.deepEqual(await cli.sees('dlq delete billing --grep x --yes', 'messages'), ['2'])
+    const warningsOf = async (...flags: string[]): Promise<string> =>
+      (await cli.run('dlq', 'redrive', 'billing', '--dry-run', '--json', ...flags)).error
+    assert.doesNotMatch(await warningsOf(), /left out/)
+    // The broker leaves out the first letter, as it does if a policy hides it.
+    cli.onRequest = ({ code, extFields = {} }) => {
+      if (code === RequestCode.PULL_MESSAGE && extFields.queueId === '0' && extFields.queueOffset === '0')
+        Object.assign(extFields, { queueOffset: '1' })
+    }
+    assert.match(await warningsOf('--max', '1'), /some dead letters are left out/)
   })
 
   it('hide no later letter after a loss of the log or of the topic, and have a limit', async (t) => {

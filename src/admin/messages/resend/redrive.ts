@@ -353,14 +353,14 @@ async function* pullBatches(
 ): AsyncGenerator<DeadLetterBatch> {
   let hasWarned = false
   for (const { reader, end } of queues) {
-    let [skipped, deleted]: [number, number?] = [0]
     while (reader.offset < end) {
       const from = reader.offset
       const pulled = (await failover.run(reader, () => reader.next(LETTERS_PER_PULL))) ?? []
       const messages = pulled.filter(({ queueOffset }) => queueOffset < end)
-      skipped += Math.min(reader.offset, end) - from - messages.length
-      if (skipped > 0) deleted ??= await failover.run(reader, () => deletedCountAt(context.cluster, reader))
-      if (!hasWarned && skipped > (deleted ?? 0)) {
+      const range = { from, end: Math.min(reader.offset, end) }
+      const skipped = range.end - from - messages.length
+      const countDeleted = (): Promise<number> => deletedCountIn(context.cluster, reader, range)
+      if (!hasWarned && skipped > 0 && skipped > ((await failover.run(reader, countDeleted)) ?? 0)) {
         hasWarned = true
         context.warn(
           'some dead letters are left out: a policy hides them, or they are damaged or have expired',
@@ -372,13 +372,15 @@ async function* pullBatches(
   }
 }
 
-/** The number of a broker's dead letters that were deleted one by one. 0 if the user may not ask. */
-async function deletedCountAt(
+/** The number of dead letters in a range of a queue that were deleted one by one. 0 if the user may not ask. */
+async function deletedCountIn(
   cluster: Cluster,
-  { address, queue: { topic } }: QueueLocation,
+  { address, queue: { queueId, topic } }: QueueLocation,
+  { end, from }: { readonly from: number; readonly end: number },
 ): Promise<number> {
   try {
-    const { extFields } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+    const fields = { topic, queueId, beginOffset: from, endOffset: end }
+    const { extFields } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, fields)
     return Number(extFields[DELETED_COUNT] ?? 0)
   } catch (error) {
     if (error instanceof ClientError && error.code === 'noPermission') return 0

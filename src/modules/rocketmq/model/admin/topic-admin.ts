@@ -1,4 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
+import { DELETED_LETTERS } from '../../../../base/release.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
 import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../../../base/work-slices.ts'
 import { checkCompactable } from '../../../../broker/admin/compactable.ts'
@@ -164,10 +165,12 @@ export class TopicAdmin {
 
   /**
    * Deletes single dead letters for all readers. @returns the number of those that had not been deleted before
-   * @throws MqError topicNotExist, invalidParameter; as `DeletedLetters.add`
+   * @param isPreview whether only to check the request
+   * @throws MqError topicNotExist, invalidParameter, notSupported below the feature level; as `DeletedLetters.add`
    */
-  deleteLetters(queue: TopicQueue, offsets: readonly number[]): number {
-    const { topics, views } = this.#broker
+  deleteLetters(queue: TopicQueue, offsets: readonly number[], isPreview: boolean): number {
+    const { store, topics, views } = this.#broker
+    store.features.check(DELETED_LETTERS)
     const view = isDlqTopic(topics.require(queue.topic).name) ? views.at(queue, 'all') : undefined
     if (!view || offsets.some((offset) => offset < 0 || offset >= view.end))
       throw new MqError(
@@ -175,15 +178,20 @@ export class TopicAdmin {
         `queue ${queue.queueId} of ${queue.topic} has no such dead letters`,
       )
     const before = view.deletedCount()
-    views.deletedLetters.add(queue, offsets, view.start)
+    if (!isPreview) views.deletedLetters.add(queue, offsets, view.start)
     return view.deletedCount() - before
   }
 
-  /** The number of a topic's offsets whose dead letters were deleted one by one. */
-  deletedLetterCount(topic: string): number {
+  /**
+   * The number of a topic's offsets from `from`, and before `end`, whose dead letters were deleted one by one.
+   * @param queueId negative for all queues
+   */
+  deletedLetterCount({ queueId, topic }: TopicQueue, from: number, end: number): number {
     const { store, views } = this.#broker
-    const queues = isDlqTopic(topic) ? store.queues.allOf(topic) : []
-    return queues.reduce((sum, queue) => sum + views.of(queue).deletedCount(), 0)
+    return (isDlqTopic(topic) ? store.queues.allOf(topic) : [])
+      .filter((queue) => queueId < 0 || queue.queueId === queueId)
+      .map((queue) => views.of(queue))
+      .reduce((sum, view) => sum + view.deletedCount(from) - view.deletedCount(end), 0)
   }
 
   /**

@@ -57,6 +57,7 @@ export const topicRequests = {
   TERN_PURGE_TOPIC: asChange(onTopic('topic', 'Delete')),
   TERN_DELETE_GROUP_LETTERS: asChange(onTopic('topic', 'Delete')),
   TERN_PREVIEW_PURGE: asQuery(onTopic('topic', 'Delete'), { audit: 'lookups' }),
+  TERN_PREVIEW_GROUP_LETTERS: asQuery(onTopic('topic', 'Delete'), { audit: 'lookups' }),
   GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
   TERN_GET_PARTITIONS: asQuery(onTopic('topic', 'Get', 'Pub', 'Sub'), { audit: 'lookups' }),
   GET_TOPIC_STATS_INFO: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
@@ -111,7 +112,7 @@ export function topicHandlers(broker: Broker, senders: SenderPermissions): Handl
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => {
       const stats = await admin.stats(request.text('topic'))
       const words = { entries: 'queues', advice: 'ask for the offsets of single queues' }
-      const deleted = admin.deletedLetterCount(request.text('topic'))
+      const deleted = deletedLetterCount(admin, request)
       const body = await tableBody(topicStatsJson(stats), broker.host.clock, words)
       return deleted > 0 ? { body, extFields: { [DELETED_COUNT]: String(deleted) } } : { body }
     },
@@ -138,19 +139,35 @@ export function topicHandlers(broker: Broker, senders: SenderPermissions): Handl
   }
 }
 
+/** Counts the dead letters that were deleted one by one: in the whole topic, unless the request names a range. */
+function deletedLetterCount(admin: TopicAdmin, request: Request): number {
+  return admin.deletedLetterCount(
+    { topic: request.text('topic'), queueId: request.optionalInteger('queueId', -1) },
+    request.optionalInteger('beginOffset', 0),
+    request.optionalInteger('endOffset', Number.MAX_SAFE_INTEGER),
+  )
+}
+
 function purgeHandlers(broker: Broker, admin: TopicAdmin): HandlersByCode {
   const purge = (isPreview: boolean): ReturnType<typeof inSteps> =>
     inSteps(broker, function* (request) {
       const count = yield* admin.purging(request.text('topic'), isPreview)
       return { extFields: { [DELETED_COUNT]: String(count) } }
     })
+  const deleteLetters = (request: Request, isPreview: boolean): number => {
+    const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
+    const offsets = JsonFields.ofBody(request.body, 'dead letters').list('offsets', readInteger)
+    return admin.deleteLetters(queue, offsets, isPreview)
+  }
   return {
     [RequestCode.TERN_PURGE_TOPIC]: purge(false),
     [RequestCode.TERN_PREVIEW_PURGE]: purge(true),
-    [RequestCode.TERN_DELETE_GROUP_LETTERS]: (request) => {
-      const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
-      const offsets = JsonFields.ofBody(request.body, 'dead letters').list('offsets', readInteger)
-      return { extFields: { [DELETED_COUNT]: String(admin.deleteLetters(queue, offsets)) } }
+    [RequestCode.TERN_DELETE_GROUP_LETTERS]: (request) => ({
+      extFields: { [DELETED_COUNT]: String(deleteLetters(request, false)) },
+    }),
+    [RequestCode.TERN_PREVIEW_GROUP_LETTERS]: (request) => {
+      deleteLetters(request, true)
+      return {}
     },
   }
 }
