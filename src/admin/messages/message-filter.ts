@@ -87,3 +87,10 @@ function parseFlagValue<Result>(flag: string, parse: () => Result): Result {
     throw new MqError('invalidParameter', `${flag} is invalid: ${cause.message}`)
   }
 }
+
+/** @throws MqError invalidParameter unless dead letters can have this cause. `unknown` selects those without one */
+export function checkCause(cause: string | undefined, causes: readonly string[]): void {
+  const known = [...causes, 'unknown']
+  if (cause !== undefined && !known.includes(cause))
+    throw new MqError('invalidParameter', `--cause must be one of ${known.join(', ')}`)
+}

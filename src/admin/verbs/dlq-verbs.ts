@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { reasonOf } from '../../protocol/message/dead-letter-reason.ts'
+import { CAUSES, reasonOf } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { allowMissingTopic, type BrokerAddress } from '../cluster/cluster.ts'
@@ -11,7 +11,7 @@ import { deletion } from '../deletion.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { assertGroupExists } from '../groups/group-progress.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
-import { windowOf } from '../messages/message-filter.ts'
+import { checkCause, windowOf } from '../messages/message-filter.ts'
 import { lineOf, listRowFormatter, messageRecord } from '../messages/message-text.ts'
 import {
   checkMasters,
@@ -380,6 +380,7 @@ function deadLetterFilterOf(
   input: InputOf<typeof deadLetterOptions> & { readonly max: number },
 ): DeadLetterFilter {
   const { cause, grep, group, key, id, max } = input
+  checkCause(cause, CAUSES)
   const origin = input.origin && spelling.stored('topic', input.origin)
   return { group, key, id, max, cause, grep, origin, ...windowOf(input, clock.nowMs()) }
 }

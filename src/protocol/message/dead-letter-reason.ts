@@ -8,7 +8,7 @@ export const DLQ_REASON = 'TERN_DLQ_REASON'
 export const GIVEN_CAUSE = 'TERN_GIVEN_CAUSE'
 
 const CONSUMER_CAUSES = ['exhausted', 'rejected', 'ordered'] as const
-const CAUSES = [...CONSUMER_CAUSES, 'unacknowledged', 'tooLarge', 'denied'] as const
+export const CAUSES = [...CONSUMER_CAUSES, 'unacknowledged', 'tooLarge', 'denied'] as const
 
 /** Why a consumer gives up a message. The broker cannot infer it, as the request is the same in all cases. */
 export type ConsumerCause = (typeof CONSUMER_CAUSES)[number]

@@ -134,6 +134,34 @@ describe('queue move', () => {
     await cli.fails('queue move a --to-queue b --routing-key k --yes', /requires --to-exchange/)
   })
 
+  it('begins a new cycle of dead letters, which ends as the first would', async (t) => {
+    const { channel, cli, system } = await start(t)
+    const to = (queue: string) => ({ messageTtl: 0, deadLetterExchange: '', deadLetterRoutingKey: queue })
+    await channel.assertQueue('archive')
+    for (const [queue, next] of ['delay work', 'work archive', 'ping pong', 'pong ping'].map((each) =>
+      each.split(' '),
+    ))
+      await channel.assertQueue(String(queue), to(String(next)))
+    await cli.does('queue send delay m')
+    for (const [deaths, command] of [
+      [1, 'queue move archive --to-queue delay --yes'],
+      [2, 'queue move archive --to-exchange amq.default --routing-key delay --yes'],
+      [3, 'dlq redrive Queue:archive'],
+      [4, 'queue move archive --to-queue ping --yes'],
+    ] as const) {
+      await eventually(async () =>
+        assert.deepEqual(await cli.sees('dlq list Queue:archive', 'origin', 'deaths'), [`work ${deaths}`]),
+      )
+      await cli.does(command)
+    }
+    const dropped = (count: number): Promise<void> =>
+      eventually(() => assert.equal(system.broker?.queues.totals.unroutable, count))
+    await dropped(1)
+    for (const forged of ['1e15', -5, 'x', 1])
+      channel.sendToQueue('ping', Buffer.from('m'), { headers: { 'x-moved-deaths': forged } })
+    await dropped(5)
+  })
+
   it('keeps what a full queue refuses or would displace, and what has no route', async (t) => {
     const { channel, cli } = await start(t)
     for (const overflow of ['drop-head', 'reject-publish', 'reject-publish-dlx']) {
@@ -194,7 +222,8 @@ describe('queue move', () => {
     await cli.fails(`${move} none --to-queue a`, /vhost.*none/)
     await cli.fails(`${move} / --to-queue a`, /same queue/)
     await cli.fails(`${move} shop --topic t`, /does not apply/)
-    await cli.does(`${move} shop --to-exchange amq.fanout --max 1`)
+    const { error } = await cli.run(...`${move} shop --to-exchange amq.fanout --max 1`.split(' '))
+    assert.match(error, /^ternmq: a Deny of vhost \/ does not follow the messages[^\n]*\n$/)
     const bob = { accessKey: 'bob', secretKey: 'bob-secret' }
     for (const [refusal, grant] of [
       [/access to vhost 'shop' refused/, 'Sub'],
@@ -410,6 +439,7 @@ describe('the dead letters of queues', () => {
     for (const command of ['delete Queue:dead --yes', 'redrive Queue:dead'])
       await cli.fails(`dlq ${command} --grep `, /--grep must not be empty/)
     await cli.fails('dlq delete Queue:dead --key mail.b', /--yes/)
+    await cli.fails('dlq delete Queue:dead --cause exhausted --yes', /must be one of rejected, expired/)
     assert.deepEqual(await cli.sees('dlq delete Queue:dead --key mail.b --yes', 'messages'), ['1'])
     await channel.deleteQueue('mail')
     await cli.fails('dlq redrive Queue:dead', /2 messages cannot be sent.*no queue 'mail'/)

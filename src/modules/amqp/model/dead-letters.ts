@@ -1,6 +1,7 @@
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { NO_KEYS, QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { DeadLetterInfo, DeadLetterReason } from '../../../broker/queues/model/queue-rules.ts'
+import { MOVED_DEATHS_HEADER } from './formats/jms-deaths.ts'
 import { deadLetterQueueFor, originHeadersOf } from './jms-dead-letters.ts'
 import { RouteFinder } from './route-finder.ts'
 import { OPERATOR } from './types/clients.ts'
@@ -83,17 +84,29 @@ function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: 
 function returnsToSubscription(host: VirtualHost, from: Queue, to: Queue, route: RouteFinder): boolean {
   if (!host.queues.rulesOf(from).jms.isSubscription || !host.queues.rulesOf(to).jms.isSubscription)
     return false
-  return deathsOf(route.headers).some(({ queue }) => queue === to.name)
+  return deathsSinceMove(route.headers).some(({ queue }) => queue === to.name)
 }
 
-export function deathsOf({ 'x-death': deaths }: Table): Table[] {
+function deathsOf({ 'x-death': deaths }: Table): Table[] {
   return isList(deaths) ? deaths.filter(isTable) : []
 }
 
-/** Returns the queues in which a message died since its last rejection. Returning to one would be an endless cycle. */
+/** How often a message has died, in all queues. */
+export function deathCountOf(headers: Table): number {
+  return deathsOf(headers).reduce((sum, { count }) => sum + (Number(count) || 0), 0)
+}
+
+/** Returns the entries of `x-death` since an operator's last move, newest first. All, if none has followed it. */
+export function deathsSinceMove(headers: Table): Table[] {
+  // A publisher can write this header too. Each death raises the difference, so a cycle is still found.
+  const count = deathCountOf(headers) - Number(headers[MOVED_DEATHS_HEADER] ?? Number.NaN)
+  return deathsOf(headers).slice(0, count >= 1 ? count : undefined)
+}
+
+/** Returns the queues in which a message died since its last rejection or move. Returning to one would be a cycle. */
 function queuesSinceRejection(headers: Table): Set<Value | undefined> {
   const queues = new Set<Value | undefined>()
-  for (const death of deathsOf(headers)) {
+  for (const death of deathsSinceMove(headers)) {
     if (death.reason === 'rejected') break
     queues.add(death.queue)
   }

@@ -39,6 +39,10 @@ export function targetOf({ routingKey, toExchange, topic, toQueue, toVhost }: Mo
 export async function moveQueue(context: VerbContext, input: MoveInput): Promise<Output> {
   const target = targetOf(input)
   const code = input.topic === undefined ? amqpCalls.TERN_TRANSFER_QUEUE : amqpCalls.TERN_MOVE_QUEUE
+  if (input.toVhost !== undefined && input.toVhost !== input.vhost)
+    context.warn(
+      `a Deny of vhost ${input.vhost} does not follow the messages: in vhost ${input.toVhost}, only its own rights apply`,
+    )
   const { failure, left, messages: moved } = await inBatches(context, code, input, input)
   if (left > 0 && moved !== input.max && failure === undefined && !context.signal.aborted)
     context.warn(

@@ -1,6 +1,6 @@
 import { bodyCells } from '../../../../admin/messages/content-cells.ts'
 import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
-import { windowOf } from '../../../../admin/messages/message-filter.ts'
+import { checkCause, windowOf } from '../../../../admin/messages/message-filter.ts'
 import { countText, timeCells } from '../../../../admin/output/rows.ts'
 import { variant } from '../../../../admin/variants.ts'
 import {
@@ -14,6 +14,7 @@ import {
   type VerbVariants,
 } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
+import { DEATH_REASONS } from '../../model/types/message-format.ts'
 import {
   BROWSED_BYTES_MAX,
   DEFAULT_EXCHANGE,
@@ -141,6 +142,7 @@ function queueOf(name: string, { broker, vhost }: Input): QueueFields {
 
 function lettersOf({ clock }: VerbContext, name: string, input: Input): QueueFields & MessageSelection {
   const { cause, from, grep, id, key, origin, to } = input
+  checkCause(cause, DEATH_REASONS)
   if (id !== undefined && !/^\d{1,15}$/.test(id))
     throw new ClientError('invalidParameter', '--id must be the number that dlq list shows for this queue.')
   const range = id !== undefined && { next: Number(id), end: Number(id) + 1 }

@@ -5,6 +5,8 @@ import type { QueueMessage } from '../../../../broker/queues/model/queue-message
 import type { Request } from '../../../../protocol/frame/request.ts'
 import type { VhostPermit } from '../../model/access/vhost-permit.ts'
 import { deadLetterQueuesOf } from '../../model/dead-letter-queues.ts'
+import { deathCountOf } from '../../model/dead-letters.ts'
+import { MOVED_DEATHS_HEADER } from '../../model/formats/jms-deaths.ts'
 import type { LastDeath } from '../../model/moves/last-death.ts'
 import {
   checkDestinations,
@@ -156,7 +158,10 @@ async function transfer(
   const part = await eachMessage(source, (message, death) => {
     const { bodyBytes, format, id } = message
     message.deductElapsedTtl(engine.nowMs)
-    message.lacksPriority = formats.of(format).propertiesOf(message).priority === undefined
+    const { headers, priority } = formats.of(format).propertiesOf(message)
+    const deathCount = headers ? deathCountOf(headers) : 0
+    message.lacksPriority = priority === undefined
+    if (deathCount > 0) formats.of(format).putHeaders(message, { [MOVED_DEATHS_HEADER]: String(deathCount) })
     const route = target(message, death)
     if (!death) checkDestinations(host, source.queue, route)
     for (const queue of route.queues) checkRoom(host, queue, message)

@@ -11,6 +11,9 @@ export const DEATH_HEADER = 'x-death'
 /** Lists the routes that a message had before an operator redrove it, or moved it to an exchange. A line is `exchange key`. */
 export const MOVED_HEADER = 'x-moved-from'
 
+/** How often a message had died when an operator last moved or redrove it. Those deaths are no part of a cycle. */
+export const MOVED_DEATHS_HEADER = 'x-moved-deaths'
+
 const LINE = /^(\d{1,15}) ([a-z_]+) (\d{1,15}) ([^ ]*) ([^ ]*) ([^ ]*)$/
 
 const escaped = (name: string): string => name.replace(/[% \n]/g, encodeURIComponent)

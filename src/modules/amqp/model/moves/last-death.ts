@@ -1,6 +1,6 @@
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { deathsOf } from '../dead-letters.ts'
+import { deathsSinceMove } from '../dead-letters.ts'
 import { isShort } from '../formats/head-limits.ts'
 import { CAUSE_HEADER } from '../jms-dead-letters.ts'
 import { isList } from '../types/table.ts'
@@ -23,7 +23,7 @@ export interface LastDeath {
 /** Undefined if the message is no dead letter, or is back in a queue where it has died: that is a retry. */
 export function lastDeathOf(host: VirtualHost, queue: Queue, message: QueueMessage): LastDeath | undefined {
   const headers = host.state.parts.formats.of(message.format).headersOf(message)
-  const deaths = deathsOf(headers)
+  const deaths = deathsSinceMove(headers)
   const { count, exchange, queue: origin, reason, 'routing-keys': keys } = deaths[0] ?? {}
   if (typeof origin !== 'string' || deaths.some((each) => each.queue === queue.name)) return undefined
   // Clients can write this header too, so each field can be missing or invalid.

@@ -27,9 +27,11 @@ export interface MessageProperties {
   clusterId?: string
 }
 
+export const DEATH_REASONS = ['rejected', 'expired', 'maxlen', 'delivery_limit'] as const
+
 export interface Death {
   readonly queue: string
-  readonly reason: 'rejected' | 'expired' | 'maxlen' | 'delivery_limit'
+  readonly reason: (typeof DEATH_REASONS)[number]
   readonly timeMs: number
 }
 
