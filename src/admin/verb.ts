@@ -171,8 +171,12 @@ export interface ModuleTools {
   checkCluster?(context: VerbContext, masters: readonly BrokerAddress[], report: Report): Promise<void>
   /** Loads the module's parts of the files of `export`, `diff` and `apply`. */
   fileParts?(): Promise<ModuleParts>
-  /** Names the module's messages on a master, which `import` cannot copy. */
-  uncopiedMessages?(cluster: Cluster, broker: BrokerAddress): Promise<{ name: string; reason: string }[]>
+  /** Names the module's messages on a master, which `import` cannot copy to the master of the target. */
+  uncopiedMessages?(
+    cluster: Cluster,
+    broker: BrokerAddress,
+    target: { readonly cluster: Cluster; readonly broker: BrokerAddress },
+  ): Promise<{ name: string; reason: string }[]>
   /** Loads what `tail`, `message send` and the `dlq` commands do for the module's resources. */
   readonly variants?: { readonly [Type in ResourceType]?: () => Promise<VerbVariants> }
   /** Adds the module's queues to `dlq summary`. Called for each master. */
@@ -187,7 +191,11 @@ export interface ModuleParts<Key extends string = string> {
   /** Returns the parts that have entries. @throws ClientError */
   fetch(
     context: ClusterContext,
-    choice: BrokerChoice & { readonly skipUsers?: boolean },
+    choice: BrokerChoice & {
+      readonly skipUsers?: boolean
+      /** Asks only for the entries that take rights away from these users. */
+      readonly limitsOf?: ReadonlySet<string> | undefined
+    },
   ): Promise<Partial<Record<Key, object>>>
   /**
    * Returns the changes in the order in which they must be made. Called only if the file has one of the parts.
@@ -237,7 +245,7 @@ export interface Verb {
   readonly empty?: (input: Readonly<Record<string, unknown>>) => string
   /** Name that the user types to confirm the verb. Undefined if it needs no confirmation. */
   readonly destroys?: (input: Readonly<Record<string, unknown>>) => string | undefined
-  /** Sentence about what the verb will do, for the confirmation. */
+  /** Sentence about what the verb will do, for the confirmation. Without it, a script's refusal has the question. */
   readonly effect?: (input: Readonly<Record<string, unknown>>) => string
   /** Describes what the command will do, with figures from the cluster, for the confirmation prompt. */
   readonly question?: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<Preview>

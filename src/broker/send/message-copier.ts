@@ -20,6 +20,8 @@ export interface CopyChanges {
   readonly drop?: ReadonlySet<string>
   /** Properties that are set in the copy. They replace those of the record. */
   readonly set?: ReadonlyMap<string, string>
+  /** Whether a record without a unique key stays without one. */
+  readonly addsNoKey?: boolean
   /** Whether properties added by brokers and clients may be dropped if the record has no room for them. */
   readonly mayShrink?: boolean
   /** Whether the copy is made for a pop, and so may use the spare space of a full disk (priority `consuming`). */
@@ -108,7 +110,7 @@ export class MessageCopier {
     return this.#properties.end <= propertiesRoomOf(this.#store.settings)
   }
 
-  #copyProperties(record: RecordScan, { drop, set }: Pick<CopyChanges, 'drop' | 'set'>): void {
+  #copyProperties(record: RecordScan, { addsNoKey, drop, set }: CopyChanges): void {
     const scan = this.#scan
     const properties = this.#properties
     scan.read(record.buffer, record.propertiesAt, record.propertiesEnd)
@@ -120,7 +122,7 @@ export class MessageCopier {
       properties.add(record.buffer, scan.pairAt(index), scan.valueEnd(index))
     }
     for (const [name, value] of set ?? []) properties.addPair(name, value)
-    if (scan.find(PropertyName.UNIQ_KEY) < 0 && !set?.has(PropertyName.UNIQ_KEY))
+    if (!addsNoKey && scan.find(PropertyName.UNIQ_KEY) < 0 && !set?.has(PropertyName.UNIQ_KEY))
       this.#addOffsetIdAsKey(record)
     properties.ensureSeparator()
   }

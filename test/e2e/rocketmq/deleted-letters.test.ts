@@ -31,6 +31,9 @@ describe('single dead letters of a group', () => {
     assert.deepEqual(await counts(), ['8 7'])
     assert.deepEqual(await cli.sees('dlq delete billing --grep x --dry-run', 'messages'), ['4'])
     await cli.fails('dlq delete billing --grep x', /--yes/)
+    for (const verb of ['list', 'redrive', 'delete --yes'])
+      await cli.fails(`dlq ${verb} billing --cause nope`, /--cause must be one of exhausted, .*unknown/)
+    await cli.does('dlq list billing --cause unknown')
     assert.equal(await listed(cli), 'abxcxxdx')
     assert.deepEqual(await cli.sees('dlq delete billing --grep x --max 3 --yes', 'messages'), ['3'])
     assert.equal(await listed(cli), 'abcdx')
@@ -146,8 +149,11 @@ describe('single dead letters of a group', () => {
     const [from, to] = [new Operator(source), new Operator(target)]
     await addLetters(await source.client(), from, 'xaxbx')
     await from.does('dlq delete billing --key x --yes')
-    const { error, exitCode } = await to.run('import', source.namesrv)
-    assert.deepEqual([exitCode, await listed(to)], [0, 'ab'], error)
+    for (const run of ['first', 'second']) {
+      const { error, exitCode, out } = await to.run('import', source.namesrv)
+      assert.deepEqual([exitCode, await listed(to)], [0, 'ab'], error)
+      assert.match(out, /offsets\.\nThe target has all messages/, `${run}: ${out}`)
+    }
     assert.deepEqual(await to.sees('dlq summary', 'deadLetters'), ['2'])
   })
 

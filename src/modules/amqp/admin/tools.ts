@@ -55,19 +55,32 @@ function queueReportOf(cluster: Cluster, broker: BrokerAddress): Promise<QueueRe
 async function uncopiedMessages(
   cluster: Cluster,
   broker: BrokerAddress,
+  target: { readonly cluster: Cluster; readonly broker: BrokerAddress },
 ): Promise<{ name: string; reason: string }[]> {
   const { queueCount = 0, ready = 0, unacked = 0 } = (await queueReportOf(cluster, broker)) ?? {}
-  const listing =
-    queueCount > 0 &&
-    allPages<VhostPage<DefinitionEntry>>(cluster, broker.address, amqpCalls.TERN_LIST_DEFINITIONS)
-  // The import reports a refusal when it compares the definitions.
-  const entries = (listing && (await unlessRefused(listing))) || { items: [] }
-  const streams = entries.items.flatMap(({ hasPrivateTopic, messages = 0 }) =>
-    hasPrivateTopic ? messages : [],
-  )
+  const streams = (queueCount > 0 ? await streamsAt(cluster, broker) : []).filter(({ messages }) => messages)
+  const atTarget = streams.length > 0 ? await streamsAt(target.cluster, target.broker) : []
+  const served = new Set(atTarget.flatMap(({ hasPrivateTopic, name }) => (hasPrivateTopic ? [] : name)))
+  const unserved = streams
+    .filter(({ hasPrivateTopic, name }) => !hasPrivateTopic && !served.has(name))
+    .map(({ name }) => ({
+      name: `of stream ${name}`,
+      reason: `Its topic goes to ${target.broker.brokerName}, where no stream reads it. Create the stream on that broker, and run the import again.`,
+    }))
+  const hidden = streams.flatMap(({ hasPrivateTopic, messages = 0 }) => (hasPrivateTopic ? messages : []))
   const delayed = (await delayedCountsAt(cluster, broker.address)).map(({ pending }) => pending)
-  const count = [...streams, ...delayed].reduce((sum, each) => sum + each, ready + unacked)
+  const count = [...hidden, ...delayed].reduce((sum, each) => sum + each, ready + unacked)
   const reason =
     'The queues of AMQP, JMS and STOMP are not copied, nor their delayed messages, nor streams that have no topic. Let their consumers finish, or move the whole store with ternmq backup.'
-  return count > 0 ? [{ name: `in queues (${count} on ${broker.brokerName})`, reason }] : []
+  return count > 0
+    ? [{ name: `in queues (${count} on ${broker.brokerName})`, reason }, ...unserved]
+    : unserved
+}
+
+async function streamsAt(cluster: Cluster, { address }: BrokerAddress): Promise<DefinitionEntry[]> {
+  // The import reports a refusal when it compares the definitions.
+  const page = await unlessRefused(
+    allPages<VhostPage<DefinitionEntry>>(cluster, address, amqpCalls.TERN_LIST_DEFINITIONS),
+  )
+  return (page?.items ?? []).filter(({ fields, kind }) => kind === 'queue' && fields.type === 'stream')
 }

@@ -39,7 +39,12 @@ export const vhostParts: ModuleParts<'vhosts' | 'userTags'> = {
     const address = await hostsEntry(context, choice)
     try {
       const entries = [...(await fetchEntries(context, address, choice)).values()]
-      return filePartsOf(entries.filter(({ kind }) => !(choice.skipUsers && USER_KINDS.includes(kind))))
+      const { limitsOf, skipUsers } = choice
+      const isWanted = ({ kind, name }: DefinitionEntry): boolean =>
+        limitsOf
+          ? kind === 'topic permission' && limitsOf.has(name)
+          : !(skipUsers && USER_KINDS.includes(kind))
+      return filePartsOf(entries.filter(isWanted))
     } catch (error) {
       const isOld = isUnsupportedRequest(error)
       if (!isOld && !(error instanceof MqError && error.kind === 'noPermission')) throw error

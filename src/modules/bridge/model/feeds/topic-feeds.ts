@@ -128,7 +128,7 @@ export class TopicFeeds {
   /** Passes a record to the subscribed consumers. @param isLocal whether the record is in this broker's log */
   dispatchRecord(record: RecordScan, name: string, isLocal: boolean): void {
     const { parts, reader } = this.#access
-    const mark = reader.markOf(record)
+    const mark = reader.feedMarkOf(record)
     if (isDoneFor(mark, parts.settings.brokerName, name)) return
     const [own, isRetained] = [ownLevelOf(name), this.#read(record, name, mark === undefined)]
     const { isRecord, message } = this.#fed

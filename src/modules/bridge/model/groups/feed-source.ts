@@ -140,7 +140,7 @@ export class FeedSource {
     const { access, stats } = this.#parts
     let [count, end] = [0, 0]
     for (const record of recordsIn(records)) {
-      if (isDoneFor(access.reader.markOf(record), group, topic.name)) continue
+      if (isDoneFor(access.reader.feedMarkOf(record), group, topic.name)) continue
       if (end < record.at) records.copyWithin(end, record.at, record.at + record.bytes)
       end += record.bytes
       count++

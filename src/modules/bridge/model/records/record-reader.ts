@@ -4,6 +4,7 @@ import { unpackMessage } from '../../../../broker/queues/journal/message-record.
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { RecordContent } from '../../../../protocol/batch/record-content.ts'
 import { VarintReader } from '../../../../protocol/bytes/varint.ts'
+import { IMPORTED, parseImportMark } from '../../../../protocol/message/import-mark.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { RecordExtras } from '../../../../protocol/message/record-extras.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
@@ -14,7 +15,7 @@ import type { HeaderValue, MessageProperties } from '../../../amqp/model/types/m
 import { CONVERTED_HEADERS_MAX, DEFAULT_FORMAT } from '../../../amqp/model/types/message-format.ts'
 import { routingKeyOfName } from '../../../mqtt/model/types/foreign.ts'
 import { isValidName, topicOfName } from '../../../mqtt/model/types/names.ts'
-import { ORIGIN_HEADER, ROUTED_MARK } from './message-origin.ts'
+import { ORIGIN_HEADER, ROUTED_EVERYWHERE, ROUTED_MARK } from './message-origin.ts'
 
 const ID_NAMES = [PropertyName.UNIQ_KEY]
 const RETAIN_HEADER = 'x-retain'
@@ -47,6 +48,20 @@ export class RecordReader {
     const isOwn =
       index >= 0 && properties.find(PropertyName.UNIQ_KEY) < 0 && properties.find(PropertyName.CLUSTER) < 0
     return isOwn ? properties.text(index) : undefined
+  }
+
+  /**
+   * Returns the `ROUTED_MARK` by which feeds treat a record. They all skip an imported one, which is history. A
+   * producer cannot make its message look imported, because the broker puts `CLUSTER` after a producer's properties.
+   */
+  feedMarkOf(record: RecordScan): string | undefined {
+    const [mark, { properties }] = [this.markOf(record), this.#content]
+    const index = properties.find(IMPORTED)
+    const isImported =
+      index >= 0 &&
+      index > properties.find(PropertyName.CLUSTER) &&
+      parseImportMark(properties.text(index), record) !== undefined
+    return isImported ? ROUTED_EVERYWHERE : mark
   }
 
   /**

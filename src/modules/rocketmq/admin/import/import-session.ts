@@ -94,7 +94,8 @@ export class ImportSession {
         for (const group of await inspectSourceGroups(job, source, this.#selection.groups))
           connected.add(group)
         await reportUnimportedData(job, source, this.#selection)
-        await reportModuleData(job, source)
+        for (const broker of this.#brokers)
+          if (this.#sourcesOf(broker).includes(source)) await reportModuleData(job, source, broker.target)
       })
     for (const broker of this.#brokers.filter((each) => this.#sourcesOf(each).length === 0))
       job.report.addSkipped({

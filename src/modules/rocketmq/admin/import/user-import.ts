@@ -1,7 +1,9 @@
 import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
 import { namesrvHasUsers } from '../../../../admin/cluster/namesrv-users.ts'
+import { statusAt } from '../../../../admin/cluster/refused-brokers.ts'
 import {
   type FileAcl,
+  type FileUser,
   fetchAcl,
   flatRights,
   objectsOf,
@@ -19,6 +21,7 @@ import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attemptOrReport, type ImportJob, undefinedIfMissing } from './import-job.ts'
+import { reportDefinitions } from './module-data.ts'
 import { settingsOf } from './source-broker.ts'
 
 const RIGHT_KINDS = [
@@ -30,7 +33,7 @@ const NO_ACL_REASON =
   'The target has no users. Set authenticationEnabled and authorizationEnabled on it and run the import again, or use --skip-users.'
 
 const NO_SECRET_REASON =
-  'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user. Then run the import again.'
+  'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user, and give it the same roles. Then run the import again.'
 
 const NO_ACCOUNT_SECRET_REASON =
   'It is an ACL 1.0 account, whose secret the source does not return. Copy it from plain_acl.yml of the source to that of the target, which needs aclEnable=true.'
@@ -44,11 +47,15 @@ const NO_ACCOUNT_LIST_REASON =
 const WHITE_ADDRESSES_REASON =
   'TernMQ has no global white addresses. Give the clients at these addresses an account, and let them sign their requests.'
 
-/** Copies the users and permissions that the target lacks. Existing ones are not changed. */
+const NOT_ENFORCED_REASON =
+  'It ignores permissions, so each user may do everything. Set authorizationEnabled on it, or use --skip-users.'
+
+/** Copies the users and permissions that the target lacks. Existing ones are not changed, and a difference is a failure. */
 export class UserImport {
   readonly #job: ImportJob
   /** Users and permissions created on any server so far, so that each is counted once. */
   readonly #created = new Set<string>()
+  #isFromTernmq = false
 
   constructor(job: ImportJob) {
     this.#job = job
@@ -59,10 +66,40 @@ export class UserImport {
     const job = this.#job
     for (const source of sources)
       await attemptOrReport(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
+        this.#isFromTernmq = (await statusAt(job.source, source.address)) !== undefined
         await this.#importAccounts(source, targets)
         const acl = await fetchAcl(job.source, source.address)
-        if (acl) await this.#copyToAll(source, acl, targets)
+        if (!acl) return
+        await this.#copyToAll(source, acl, targets)
+        await this.#compareLimits(source, acl, targets)
       })
+  }
+
+  /** Reports what limits the users at the source, besides their roles and policies, and is missing at the target. */
+  async #compareLimits(
+    source: BrokerAddress,
+    acl: FileAcl,
+    targets: readonly BrokerAddress[],
+  ): Promise<void> {
+    const { context, options, report, source: cluster } = this.#job
+    const isOpen = async (servers: Cluster, { address }: BrokerAddress): Promise<boolean> =>
+      (await settingsOf({ servers, address })).get('authorizationEnabled') !== 'true'
+    for (const target of (await isOpen(cluster, source)) ? [] : targets)
+      if ((await isOpen(context.cluster, target)) && (await fetchAcl(context.cluster, target.address)))
+        report.addSkipped({
+          what: 'broker',
+          name: target.brokerName,
+          reason: NOT_ENFORCED_REASON,
+          isFailure: true,
+        })
+    // An import of all topics compares all definitions at its end.
+    if (this.#isFromTernmq && (options.topics ?? options.groups) !== undefined)
+      await reportDefinitions(this.#job, source, new Set(Object.keys(acl.users)))
+  }
+
+  /** Reports a user that the target does not get. An import from TernMQ copies everything or fails. */
+  #reportMissing(name: string, reason: string): void {
+    this.#job.report.addSkipped({ what: 'user', name, reason, isFailure: this.#isFromTernmq })
   }
 
   async #copyToAll(source: BrokerAddress, acl: FileAcl, targets: readonly BrokerAddress[]): Promise<void> {
@@ -86,7 +123,7 @@ export class UserImport {
   }
 
   async #copyAcl(source: BrokerAddress, acl: FileAcl, address: string): Promise<void> {
-    const { context, report } = this.#job
+    const { context } = this.#job
     const now = await fetchAcl(context.cluster, address)
     if (now) {
       await this.#copyRights(acl, {
@@ -96,11 +133,10 @@ export class UserImport {
       })
       return
     }
-    for (const name of Object.keys(acl.users))
-      report.addSkipped({ what: 'user', name, reason: NO_ACL_REASON })
+    for (const name of Object.keys(acl.users)) this.#reportMissing(name, NO_ACL_REASON)
   }
 
-  /** Creates the missing users on one server. @returns the users that the server has afterwards */
+  /** Creates the missing users on one server. @returns the users that are then the same there as at the source */
   async #copyUsers(
     source: BrokerAddress,
     acl: FileAcl,
@@ -112,16 +148,15 @@ export class UserImport {
     for (const listed of objectsOf(body, 'users')) {
       const username = listed.text('username', '')
       const [entry, known] = [entryOf(acl.users, username), entryOf(now.users, username)]
-      if (entry && known && (known.type !== entry.type || known.status !== entry.status)) {
-        const reason =
-          'It exists at the target, and keeps its other type or status. ternmq acl update-user changes that.'
-        job.report.addSkipped({ what: 'user', name: username, reason })
+      if (entry && known && userTextOf(known) !== userTextOf(entry)) {
+        const reason = `At the source it is ${userTextOf(entry)}, but at the target ${userTextOf(known)}, so it gets no Allow. Change it with ternmq acl update-user, and run the import again.`
+        job.report.addSkipped({ what: 'user', name: username, reason, isFailure: true })
+        users.delete(username)
       }
       if (!entry || known) continue
       const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
       const user = { username, user: { ...entry, password }, isNew: true }
-      if (!password && !entry.external)
-        job.report.addSkipped({ what: 'user', name: username, reason: NO_SECRET_REASON })
+      if (!password && !entry.external) this.#reportMissing(username, NO_SECRET_REASON)
       else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
         users.add(username)
     }
@@ -144,8 +179,12 @@ export class UserImport {
             what: 'permission',
             name,
             reason: 'The target has another one, which stays. ternmq acl change replaces it.',
+            isFailure: true,
           })
-        if (there || !(roleOfSubject(subject) ?? users.has(usernameOf(subject)))) continue
+        // A user who differs may lack the Deny of a role, so an Allow could open more than at the source.
+        const mayGet = (user: string): boolean =>
+          users.has(user) || (right.decision === 'Deny' && entryOf(now.users, user) !== undefined)
+        if (there || !(roleOfSubject(subject) ?? mayGet(usernameOf(subject)))) continue
         const put = (): Promise<void> =>
           putRight(context.cluster, address, { name, right, policyType, isNew: !subjects.has(subject) })
         if (await this.#create('permission', name, put)) subjects.add(subject)
@@ -172,7 +211,7 @@ export class UserImport {
   }
 
   async #copyAccounts(accounts: readonly JsonFields[], address: string): Promise<void> {
-    const { context, report } = this.#job
+    const { context } = this.#job
     const known = (await plainAclAt(context.cluster, address))?.accounts.map((account) =>
       account.text('accessKey'),
     )
@@ -181,10 +220,9 @@ export class UserImport {
       if (known?.includes(name)) continue
       const put = (): Promise<unknown> =>
         context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, accountFieldsOf(account))
-      if (!account.optionalText('secretKey'))
-        report.addSkipped({ what: 'user', name, reason: NO_ACCOUNT_SECRET_REASON })
+      if (!account.optionalText('secretKey')) this.#reportMissing(name, NO_ACCOUNT_SECRET_REASON)
       else if (known) await this.#create('user', name, put)
-      else report.addSkipped({ what: 'user', name, reason: NO_PLAIN_ACL_REASON })
+      else this.#reportMissing(name, NO_PLAIN_ACL_REASON)
     }
   }
 
@@ -213,6 +251,12 @@ export class UserImport {
     this.#created.add(`${what} ${name}`)
     return true
   }
+}
+
+/** Describes all that decides a user's rights, besides its policies. */
+function userTextOf({ external, roles = [], status, type }: FileUser): string {
+  const held = roles.length > 0 ? `with the roles ${roles.toSorted().join(',')}` : 'without roles'
+  return `${status === 'enable' ? 'an enabled' : 'a disabled'}${external ? ' external' : ''} ${type} user ${held}`
 }
 
 function permissionTextOf({ actions, decision, from }: FileAcl['rights'][string][string]): string {

@@ -59,13 +59,15 @@ export class CommittedRecords {
    * @throws MqError topicNotExist, noPermission, invalidParameter, busy; the disk's error
    */
   async read(place: TopicQueue, offset: number, countMax: number): Promise<CommittedReadResult> {
-    const { ranges } = this.#broker.views
+    const { deletedLetters, ranges } = this.#broker.views
     this.#check(place, offset)
     const view = await this.#readyView(place)
     for (let from = view ? await view.afterDamage(offset) : offset; ; ) {
       if (!view || view.queue.isDeleted) return { records: NO_RECORDS, first: offset, next: offset }
       from = Math.max(from, view.start)
       if (from >= view.end) return { records: NO_RECORDS, first: from, next: from }
+      const deleted = deletedLetters.rangeFrom(place, from)
+      if (deleted && deleted.from <= from) return { records: NO_RECORDS, first: from, next: deleted.end }
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
       const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
       if (!loading) {

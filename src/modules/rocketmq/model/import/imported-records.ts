@@ -10,7 +10,7 @@ import { PropertyName } from '../../../../protocol/message/message-properties.ts
 import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { ResponseRecordCursor } from '../../../../protocol/message/response-record-cursor.ts'
-import { SystemTopic } from '../../../../protocol/model/names.ts'
+import { PUBLIC_STREAM_PREFIX, SystemTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pending-appends.ts'
 
@@ -83,6 +83,8 @@ export class ImportedRecords {
     const begin = queue.nextOffset
     if (begin < into.end) throw new MqError('busy', `queue ${queueId} of ${topic.name} has lost messages`)
     const firstOwn = into.firstOwn === NO_OWN && begin > into.end ? into.end : into.firstOwn
+    // A stream takes a record with a unique key for a producer's, and would ignore its original exchange and properties.
+    const place = { topic: topic.queues, queueId, addsNoKey: topic.name.startsWith(PUBLIC_STREAM_PREFIX) }
     let { firstLeftOut } = into
     const changesOf = ({
       queueId: from,
@@ -93,7 +95,7 @@ export class ImportedRecords {
       const leftOut = firstLeftOut !== undefined && firstLeftOut < queueOffset ? { firstLeftOut } : {}
       const mark = { brokerName: into.source, queueId: from, queueOffset, storedMs, firstOwn, ...leftOut }
       const text = importMarkText(mark, { topic: topic.name, queueId, queueOffset: queue.nextOffset })
-      return { ...WITHOUT_REFERENCES, topic: topic.queues, queueId, set: new Map([[IMPORTED, text]]) }
+      return { ...WITHOUT_REFERENCES, ...place, set: new Map([[IMPORTED, text]]) }
     }
     const stored = this.#store(records, changesOf, ({ bytes, queueOffset }, isCopied) => {
       if (isCopied) stats.put(topic, queueId, bytes, 'normal')
