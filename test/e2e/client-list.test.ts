@@ -8,8 +8,10 @@ import { endpointOf } from '#ternmq/base/written/address.ts'
 import { ConsumerGroupHeartbeat } from '#ternmq/modules/kafka/gateway/consumer-groups/consumer-api.ts'
 import { encodeSubscription } from '#ternmq/modules/kafka/gateway/groups/consumer-protocol.ts'
 import { JoinGroup, SyncGroup } from '#ternmq/modules/kafka/gateway/groups/member-calls.ts'
+import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
 import { SaslAuthenticate, SaslHandshake } from '#ternmq/modules/kafka/gateway/sasl/sasl-api.ts'
 import { ShareGroupHeartbeat } from '#ternmq/modules/kafka/gateway/share/member-calls.ts'
+import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { ClientType } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
 import { signedBy, TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
@@ -119,6 +121,38 @@ describe('the client list', () => {
     assert.deepEqual(await cli.sees('client list', 'client'), await cli.sees('client list', 'address'))
     for (const text of shown) assert.equal(await found(text), 'amqp', text)
     for (const text of ['root', 'invoices']) assert.equal(await found(text), '', text)
+  })
+
+  it('has the clients that top, doctor and the summary of brokers count', async (t) => {
+    const ports = ['kafka', 'amqp', 'mqtt', 'stomp'].map((protocol) => [`${protocol}ListenPort`, '0'])
+    const system = await TestSystem.start(t, { settings: Object.fromEntries(ports) })
+    const cli = new Operator(system)
+    await cli.does('topic create orders --queues 1', 'queue create jobs')
+    void (await system.client()).consumer({ group: 'pulls', topic: 'orders' }).run(() => undefined)
+    const kafka = new TestKafkaClient(await dial(system.addressOf('kafka')))
+    await kafka.ask(PRODUCE, produceOf('orders', [batchOf(['m'])]))
+    const amqp = await connect(`amqp://${system.addressOf('amqp')}`)
+    const channel = await amqp.on('error', () => undefined).createConfirmChannel()
+    await channel.consume('jobs', () => undefined)
+    channel.sendToQueue('jobs', Buffer.from('m'))
+    await channel.waitForConfirms()
+    for (const [protocol, hello] of [
+      ['mqtt', generate({ cmd: 'connect', clientId: 'pump' })],
+      ['mqtt', generate({ cmd: 'connect', clientId: 'lamp' })],
+      ['stomp', 'CONNECT\naccept-version:1.2\n\n\0'],
+    ] as const) {
+      const socket = createConnection(endpointOf(system.addressOf(protocol)))
+      t.after(() => socket.destroy())
+      socket.on('error', () => undefined).write(hello)
+      await once(socket, 'data')
+    }
+    await eventually(async () => assert.equal(new Set(await cli.sees('client list', 'client')).size, 6))
+    assert.deepEqual(await cli.sees('broker summary', 'connections'), ['6'])
+    for (const command of ['top --interval-seconds 1 --times 1', 'doctor --read-only --json']) {
+      const { out } = await cli.run(...command.split(' '))
+      for (const count of ['2 mqtt', '1 remoting', '1 kafka', '1 amqp (Node.js)', '1 stomp'])
+        assert(out.includes(count), out)
+    }
   })
 
   it('finds a Kafka group by its own name and by its alias', async (t) => {

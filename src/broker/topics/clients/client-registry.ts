@@ -48,8 +48,12 @@ interface Producer {
   heartbeatMs: number
 }
 
-/** Lists a gateway's clients, over many turns. If the list can be cut, it begins with the client named `sought`. */
-type ClientListSource = (sought: string) => Iterable<ListedClient>
+interface ClientListSource {
+  /** Lists a gateway's clients, over many turns. If the list can be cut, it begins with the client named `sought`. */
+  readonly list: (sought: string) => Iterable<ListedClient>
+  /** Counts clients that all have the same `protocol:LANGUAGE`, and are too many to be listed for that. */
+  readonly total: (() => [kind: string, count: number]) | undefined
+}
 
 /** Called with a group whose consumers must rebalance. */
 export type GroupChanged = (group: ConsumerGroup) => void
@@ -211,17 +215,17 @@ export class ClientRegistry {
 
   /**
    * Adds the clients of a gateway that send no heartbeats to `ternmq client list`.
-   * @param source called only when a tool asks
+   * @param list called only when a tool asks
    * @returns a function that removes the source
    */
-  addListSource(source: ClientListSource): () => void {
+  addListSource(list: ClientListSource['list'], total?: ClientListSource['total']): () => void {
+    const source = { list, total }
     this.#clientListSources.add(source)
     return () => void this.#clientListSources.delete(source)
   }
 
-  /** The clients of each source that was added with `addListSource`. */
-  listed(sought = ''): Iterable<ListedClient>[] {
-    return Array.from(this.#clientListSources, (source) => source(sought))
+  get listSources(): ClientListSource[] {
+    return [...this.#clientListSources]
   }
 
   consumerGroup(name: string): ConsumerGroup | undefined {

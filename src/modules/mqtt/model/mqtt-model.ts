@@ -20,7 +20,10 @@ export class MqttModel implements BrokerFeature {
       .feature(amqpModel)
       .vhostDirectory.addContentCheck((name) => name === DEFAULT_VHOST && this.sessions.isUsed)
     Destinations.of(broker).add(this.sessions.destinations)
-    broker.clients.addListSource((sought) => this.sessions.destinations.listed(sought))
+    broker.clients.addListSource(
+      (sought) => this.sessions.destinations.listed(sought),
+      () => ['mqtt:OTHER', this.sessions.destinations.clientCount],
+    )
     // The order of broker features matters here; test/feature-order.test.ts explains why.
     broker.addBefore(broker.stats, this.devices)
     broker.addBefore(broker.catalogue, this.sessions)

@@ -25,6 +25,10 @@ export class SessionDestinations implements DestinationSource {
     this.#clients = clients
   }
 
+  get clientCount(): number {
+    return this.#clients.size
+  }
+
   counts(): ReturnType<DestinationSource['counts']> {
     const { received, sent } = this.#parts.totals
     return { inCount: received, outCount: sent }

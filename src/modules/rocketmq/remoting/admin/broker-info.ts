@@ -1,9 +1,9 @@
 import { asLocalChange, asQuery, type RequestDeclarations } from '../../../../auth/requests/declaration.ts'
 import { both, ifPresent, onCluster, onGroup, onTopic } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
+import { clientCounts } from '../../../../broker/admin/reports/client-counts.ts'
 import { memoryInfo, runtimeInfo } from '../../../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { clientCounts } from '../../../../broker/topics/clients/client-counts.ts'
 import type { NameClaim } from '../../../../cluster/registration/name-claim.ts'
 import { encodeBrokerStats } from '../../../../protocol/body/broker-stats-data.ts'
 import {
@@ -63,13 +63,13 @@ export function brokerInfoHandlers(
   return {
     ...fileHandlers(broker),
     ...replicaHandlers(broker, () => ({ waitsFor: claim.waitsFor, groupBefore: groupBefore() })),
-    [RequestCode.GET_BROKER_RUNTIME_INFO]: (request) => {
+    [RequestCode.GET_BROKER_RUNTIME_INFO]: async (request) => {
       const { language, version } = request
       const info = runtimeInfo(broker, holdersFor?.(request))
       // Omit `brokerVersion` for mqadmin 5.5 and later, to match RocketMQ's output. Older tools still need the field.
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
       if (request.optionalText(EXTENDED_INFO) === 'true')
-        addExtendedInfo(info, broker, { ...extendedFacts(), ...Object.fromEntries(memoryInfo(broker)) })
+        await addExtendedInfo(info, broker, { ...extendedFacts(), ...Object.fromEntries(memoryInfo(broker)) })
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)
@@ -84,15 +84,16 @@ export function brokerInfoHandlers(
   }
 }
 
-function addExtendedInfo(
+async function addExtendedInfo(
   info: Map<string, string>,
-  { clients, features, settings }: Broker,
+  broker: Broker,
   facts: Readonly<Record<string, string>>,
-): void {
+): Promise<void> {
+  const { features, settings } = broker
   for (const [name, value] of Object.entries(facts)) info.set(name, value)
   for (const [name, value] of features.flatMap((feature) => feature.toolInfo?.() ?? [])) info.set(name, value)
   info.set(PERMISSION_INFO, String(settings.brokerPermission))
-  for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
+  for (const [kind, count] of await clientCounts(broker)) info.set(CLIENTS_INFO + kind, String(count))
 }
 
 /** Requests for queues and files of the store. */

@@ -11,13 +11,13 @@ import type { Visibility } from '../../../contract/management.ts'
 export async function listedClients(
   broker: Broker,
   visibility: Visibility,
-  contains: string | undefined,
+  contains = '',
 ): Promise<{ listed: ListedClient[]; isCut: boolean }> {
   const [slices, matches] = [new ReportSlices(broker), clientSearch(contains)]
   const listed: ListedClient[] = []
   let deviceCount = 0
-  for (const source of broker.clients.listed(contains))
-    for (const each of source) {
+  for (const { list } of broker.clients.listSources)
+    for (const each of list(contains)) {
       if (slices.isDue()) await slices.pause()
       // Search again without the hidden fields, or a match would reveal them.
       const shown = matches(each) && visiblePartOf(each, visibility)
