@@ -120,7 +120,7 @@ describe('a cluster file with virtual hosts and devices', () => {
   })
 
   it('spares what the broker has created, and counts the delayed messages that --prune deletes', async (t) => {
-    const [{ channelOf, ok, system }, target] = [await start(t, {}), await start(t, {})]
+    const [{ channelOf, ok, run, system }, target] = [await start(t, {}), await start(t, {})]
     const channel = await channelOf('guest:guest')
     const consumer = 'Consumer.A.VirtualTopic.X'
     for (const queue of ['ActiveMQ.DLQ', 'jms.durable.a', consumer]) await channel.assertQueue(queue)
@@ -133,6 +133,12 @@ describe('a cluster file with virtual hosts and devices', () => {
     await eventually(async () =>
       assert.match(await ok('diff file.yaml --prune'), /1 message of exchange later/),
     )
+    const { error, exitCode } = await run('apply file.yaml --prune')
+    assert.match(
+      error.replace(/\s+/g, ' '),
+      /kinds: exchange\. Pending: 1 message of exchange later\. Add --yes/,
+    )
+    assert.equal(exitCode, 2)
     assert.match((await target.run(`import ${system.namesrv}`)).error, /not complete.*in queues \(1 on/)
   })
 

@@ -85,11 +85,11 @@ describe('a verb that must be confirmed', () => {
     let count = 0
     t.mock.method(ClusterPlan, 'of', async ({ warn }: VerbContext) => {
       warn('old')
-      if (count++ === 0) return Object.create({ plans: [], moduleChanges: [] })
+      if (count++ < 2) return Object.create({ plans: [], moduleChanges: [] })
       warn('new')
       throw new MqError('invalidParameter', 'end')
     })
-    const [, before, , ...after] = await refusals('apply', { file: 'f.yaml', prune: 'true' }, 'f.yaml')
+    const [, , before, , ...after] = await refusals('apply', { file: 'f.yaml', prune: 'true' }, 'f.yaml')
     assert.deepEqual([before, after], ['ternmq: old\n', ['ternmq: new\n', 'ternmq: end\n']])
   })
 

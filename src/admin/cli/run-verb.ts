@@ -353,7 +353,13 @@ function nameToConfirm(
   const name = verb.destroys?.(input)
   if (name === undefined || isTerminal) return name
   if (verb.isSureInScripts) return undefined
-  throw new MqError('invalidParameter', `${effectOf(verb, input)} Add --yes to confirm.`)
+  // Without an effect, only the question can tell what would be lost.
+  if (verb.question && !verb.effect) return name
+  throw unconfirmedError(effectOf(verb, input))
+}
+
+function unconfirmedError(effect: string): MqError {
+  return new MqError('invalidParameter', `${effect} Add --yes to confirm.`)
 }
 
 /** Returns the sentence that tells the user what a command will do, for the confirmation prompt. */
@@ -363,7 +369,7 @@ function effectOf(verb: Verb, input: Record<string, unknown>): string {
 
 /**
  * Asks the user to type the name, or `y` if the verb loses no data.
- * @throws MqError invalidParameter for another answer
+ * @throws MqError invalidParameter for another answer, and in a script
  */
 async function confirm(
   verb: Verb,
@@ -379,6 +385,7 @@ async function confirm(
   },
 ): Promise<void> {
   const question = (await verb.question?.(context, input))?.text ?? effectOf(verb, input)
+  if (!environment.isTerminal) throw unconfirmedError(question)
   const request = verb.isLossless ? 'Continue? (y/N) ' : `Type ${name} to confirm: `
   const answer = (await ask(environment, `${context.spelling.translateText(question)} ${request}`)).trim()
   if (verb.isLossless ? /^y(es)?$/i.test(answer) : context.spelling.confirms(answer, name)) return

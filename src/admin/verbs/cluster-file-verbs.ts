@@ -101,12 +101,12 @@ const apply = verb('', 'apply', {
   },
   positional: ['file'],
   destroys: (input) => (input.prune && !input.dryRun ? input.file : undefined),
-  effect: pruneEffect,
   async question(context, input) {
     const plan = await ClusterPlan.of(context, input)
     const kinds = new Set(plan.moduleChanges.flatMap(({ change, what }) => (change === 'delete' ? what : [])))
     const others = kinds.size > 0 ? [`It also deletes entries of these kinds: ${[...kinds].join(', ')}.`] : []
-    return [pruneEffect(input), ...others, ...(await describePendingLoss(context.cluster, plan))].join(' ')
+    const effect = `This deletes all topics, groups, users and permissions that are not in ${input.file}.`
+    return [effect, ...others, ...(await describePendingLoss(context.cluster, plan))].join(' ')
   },
   async run(context, input) {
     const plan = await ClusterPlan.of(context, input)
@@ -138,10 +138,6 @@ const apply = verb('', 'apply', {
 })
 
 export const clusterFileVerbs: readonly Verb[] = [exportVerb, diff, apply]
-
-function pruneEffect(input: { readonly file: string }): string {
-  return `This deletes all topics, groups, users and permissions that are not in ${input.file}.`
-}
 
 async function previewTable(
   plan: ClusterPlan,
