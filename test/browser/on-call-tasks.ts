@@ -36,6 +36,7 @@ export const onCallTasks: Checks = {
           await clients(visitor)
           await stuckConsumers(visitor)
           await otherViews(parts, new URL(visitor.page.url()).origin)
+          await stuckQueue(visitor)
         } finally {
           for (const end of endings) await end()
         }
@@ -159,6 +160,18 @@ async function clients(visitor: Visitor): Promise<void> {
   await visitor.click('Search')
   await visitor.rows(CLIENTS, /^printer@/).waitFor({ state: 'hidden' })
   await visitor.rows(CLIENTS, /^pump-7/).waitFor()
+}
+
+/** A made-up problem of a group that makes progress in its other queues. */
+async function stuckQueue(visitor: Visitor): Promise<void> {
+  const finding = 'The queue belongs to member worker-1.'
+  const problem = { severity: 'warning', kind: 'stuck', group: 'g', topic: 't', queue: 1, count: 5, finding }
+  const json = { rows: [problem], notes: [], warnings: [], command: '' }
+  await visitor.page.route('**/cluster/problems*', (route) => route.fulfill({ json }))
+  await visitor.visit()
+  await visitor.page.reload()
+  await visitor.sees('Queue 1 of t stands still in group g.')
+  await visitor.sees(finding)
 }
 
 async function stuckConsumers(visitor: Visitor): Promise<void> {

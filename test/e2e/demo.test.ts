@@ -20,6 +20,11 @@ it('ternmq demo runs a shop of three protocols, and leaves nothing after Ctrl+C 
     ['tail fridges --max 1', /celsius/],
   ] as const)
     await eventually(async () => assert.match((await cli.run(...command.split(' '))).out, expected))
+  // The slow group must move in all partitions, or it would soon count as stuck.
+  await eventually(async () => {
+    const queues = await cli.rows<{ committed?: number }>('group', 'queues', 'analytics')
+    assert.equal(queues.filter(({ committed }) => committed).length, 3, JSON.stringify(queues))
+  })
 
   const { code, stderr } = await demo.stop('SIGINT')
   assert.deepEqual([code, stderr, readdirSync(folder)], [0, '', []])

@@ -53,15 +53,19 @@ export class Shop {
 
   async #startCheckout(): Promise<void> {
     const producer = this.#kafka('checkout').producer({ createPartitioner: Partitioners.DefaultPartitioner })
-    const send = (ids: number[]): Promise<unknown> =>
-      producer.send({ topic: 'orders', messages: ids.map(orderOf) })
+    // One order per batch, because a fetch returns whole batches.
+    const send = (id: number): Promise<unknown> => producer.send({ topic: 'orders', messages: [orderOf(id)] })
     await producer.connect()
-    await send(Array.from({ length: FIRST_ORDERS }, (_, id) => id))
-    this.#repeat(ORDER_INTERVAL_MS, (round) => send([FIRST_ORDERS + round]))
+    for (let id = 0; id < FIRST_ORDERS; id++) await send(id)
+    this.#repeat(ORDER_INTERVAL_MS, (round) => send(FIRST_ORDERS + round))
   }
 
   async #startGroup(groupId: string, msPerOrder: number): Promise<void> {
-    const consumer = this.#kafka(groupId).consumer({ groupId })
+    // KafkaJS finishes one partition's records first. With large fetches, the others would wait so long that they are stuck.
+    const consumer = this.#kafka(groupId).consumer({
+      groupId,
+      ...(msPerOrder > 0 && { maxBytesPerPartition: 1 }),
+    })
     await consumer.subscribe({ topic: 'orders', fromBeginning: true })
     await consumer.run({ autoCommitThreshold: 1, eachMessage: () => sleep(msPerOrder) })
   }

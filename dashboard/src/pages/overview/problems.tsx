@@ -190,6 +190,7 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
 const STUCK_QUEUE: Advice = {
   sentence: 'Queue {queue} of {topic} stands still in group {group}. Unread messages: {count}.',
   ...toGroup,
+  hasCause: true,
 }
 
 const NOT_IN_SYNC: Advice = {
