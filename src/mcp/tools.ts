@@ -66,6 +66,8 @@ function ownOptionsOf(offer: ApiVerb, { isMessage, paging }: McpToolSpec): Optio
   if (offer.changes) return changeOptions
   if (isMessage) return bodyOptions
   if (paging === 'cursor' || paging === 'own') return { max: pageOptions.max }
-  // Offer no search if the command limits its rows (`max`), because matches beyond the limit would be missed.
-  return 'max' in offer.options ? pageOptions : { ...searchOptions, ...pageOptions }
+  // Offer no search if the command has its own, or limits its rows (`max`): matches beyond the limit would be missed.
+  return 'max' in offer.options || 'contains' in offer.options
+    ? pageOptions
+    : { ...searchOptions, ...pageOptions }
 }
