@@ -2,7 +2,7 @@
 // hour, and needs the machine for itself. A bench that fails does not stop the others.
 //
 // --write    writes the reports into their pages, and the summaries
-// --only     some of: startup, comparison, kafka, grpc, shards
+// --only     some of: startup, load, kafka, grpc, shards
 // --prepare  only downloads and compiles the other servers and the loads. The measurement then needs no network
 // --quick    a trial, which checks that the reports have all figures of the summaries
 import { spawn } from 'node:child_process'
@@ -18,32 +18,33 @@ import { interrupted } from './peer/interruption.ts'
 import { mavenPackage } from './peer/maven.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { buildGenerator } from './raw/generator.ts'
-import { fullSummary, NOT_MEASURED, publishedReport } from './summary/summaries.ts'
+import { pageOf } from './summary/sections.ts'
+import { headlines, NOT_MEASURED, publishedReport } from './summary/summaries.ts'
 
 interface Step {
-  readonly page: string
+  readonly section: string
   /** The bench, and the options that choose its loads. */
   readonly bench: readonly [string, ...string[]]
   readonly times: readonly string[]
 }
 
 const STEPS: readonly Step[] = [
-  { page: 'startup', bench: ['startup'], times: ['--idle', '15'] },
+  { section: 'startup', bench: ['startup'], times: ['--idle', '15'] },
   {
-    page: 'comparison',
+    section: 'load',
     bench: ['run', '--scenarios', 'send-sync-64'],
     times: ['--prewarm', '30', '--warm', '75', '--secs', '5'],
   },
-  { page: 'kafka', bench: ['kafka'], times: ['--secs', '2', '--warm', '30'] },
-  { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '120'] },
-  { page: 'shards', bench: ['shards'], times: ['--secs', '4'] },
+  { section: 'kafka', bench: ['kafka'], times: ['--secs', '2', '--warm', '30'] },
+  { section: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '120'] },
+  { section: 'shards', bench: ['shards'], times: ['--secs', '4'] },
 ]
-const PAGES = STEPS.map(({ page }) => page)
+const NAMES = STEPS.map(({ section }) => section)
 
 const { values: options } = parseArgs({
   options: {
     write: { type: 'boolean', default: false },
-    only: { type: 'string', default: PAGES.join() },
+    only: { type: 'string', default: NAMES.join() },
     prepare: { type: 'boolean', default: false },
     quick: { type: 'boolean', default: false },
   },
@@ -51,15 +52,15 @@ const { values: options } = parseArgs({
 
 await runProgram(async () => {
   const chosen = options.only.split(',')
-  if (!chosen.every((page) => PAGES.includes(page)))
-    throw new RangeError(`--only must be some of ${PAGES.join(', ')}, got "${options.only}"`)
+  if (!chosen.every((section) => NAMES.includes(section)))
+    throw new RangeError(`--only must be some of ${NAMES.join(', ')}, got "${options.only}"`)
   if (options.write) requireCommittedTree()
   prepare()
   if (options.prepare) return
   const reports = new Map<string, string>()
-  for (const step of STEPS.filter(({ page }) => chosen.includes(page)))
-    reports.set(step.page, await measure(step))
-  const summary = fullSummary((page) => reports.get(page) ?? publishedReport(page))
+  for (const step of STEPS.filter(({ section }) => chosen.includes(section)))
+    reports.set(step.section, await measure(step))
+  const summary = headlines((section) => reports.get(section) ?? publishedReport(section), 'en')
   process.stdout.write(`\n${summary}\n`)
   if (!summary.includes(NOT_MEASURED)) return
   logProgress(`the summary has figures that are ${NOT_MEASURED}: repeat their benches with --only`)
@@ -74,18 +75,18 @@ function prepare(): void {
 }
 
 /** Runs a bench in its own process, and returns its report. */
-async function measure({ bench: [name, ...loads], page, times }: Step): Promise<string> {
+async function measure({ bench: [name, ...loads], section, times }: Step): Promise<string> {
   const beganMs = performance.now()
   const argv = [
     fileURLToPath(new URL(`${name}.js`, import.meta.url)),
     ...loads,
     ...(options.quick ? ['--quick'] : ['--runs', '3', ...times]),
-    ...(options.write ? ['--write', `docs/performance/${page}.md`] : []),
+    ...(options.write ? ['--write', pageOf(section)] : []),
   ]
   const child = spawn(process.execPath, argv, { stdio: ['ignore', 'pipe', 'inherit'], signal: interrupted })
   const [report, [code]] = await Promise.all([text(child.stdout), once(child, 'close')])
   process.stdout.write(report)
-  logProgress(`${page}: exit code ${code} after ${Math.round((performance.now() - beganMs) / 1000)} s`)
+  logProgress(`${section}: exit code ${code} after ${Math.round((performance.now() - beganMs) / 1000)} s`)
   if (code !== 0) process.exitCode = 1
   return report
 }

@@ -38,6 +38,7 @@ const help = `npm run bench -- [options]
   --backlog 500000       messages drained in the window of a backlog scenario
   --topics 1000          number of topics in the scenario many-topics
   --write FILE           writes the report between <!-- bench:load --> and <!-- /bench:load -->
+  --section load         another name for these markers, such as load-single
   --from FILE            reports earlier results without measuring (may be repeated)
 `
 
@@ -58,6 +59,7 @@ const { values: options } = parseArgs({
     'store-dir': { type: 'string', default: tmpdir() },
     backlog: { type: 'string' },
     topics: { type: 'string', default: '1000' },
+    section: { type: 'string', default: 'load' },
     ...reportOptions,
   },
 })
@@ -82,7 +84,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options, 'load')
+  const target = new ReportTarget(options, options.section)
   target.write(report(options.from ?? [await measure()]))
 }
 

@@ -1,10 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { excerptOf } from '../summary/excerpt.ts'
+import { SECTIONS } from '../summary/sections.ts'
 import { writeSummaries } from '../summary/summaries.ts'
 import { UNCOMMITTED } from './machine.ts'
 import { replaceSection } from './report.ts'
 import { requireCommittedTree } from './source-tree.ts'
 
-/** Writes a report to standard output and, with `--write`, into a page and the summaries. */
+/** Writes a report to standard output and, with `--write`, into a page and the summaries. The manual gets an excerpt. */
 export class ReportTarget {
   readonly #path: string | undefined
   readonly #section: string
@@ -28,12 +30,14 @@ export class ReportTarget {
     if (this.#path === undefined) return
     if (!isPublishable(report))
       throw new RangeError('--write refuses results of an uncommitted tree or of --quick')
-    writeFileSync(this.#path, replaceSection(readFileSync(this.#path, 'utf8'), this.#section, report))
+    const tables = SECTIONS[this.#section]?.tables
+    const text = tables ? excerptOf(report, tables) : report
+    writeFileSync(this.#path, replaceSection(readFileSync(this.#path, 'utf8'), this.#section, text))
     writeSummaries()
   }
 }
 
 /** Whether a report is neither from an uncommitted tree nor from a trial. */
 export function isPublishable(report: string): boolean {
-  return !report.includes(`${UNCOMMITTED})`) && !/Command: `[^`]*--quick/.test(report)
+  return !report.includes(UNCOMMITTED) && !/`npm run bench [^`]*--quick/.test(report)
 }

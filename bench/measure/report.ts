@@ -14,11 +14,21 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
  * @throws RangeError if the document lacks them
  */
 export function replaceSection(document: string, name: string, content: string): string {
+  const [from, to] = boundsOf(document, name)
+  return `${document.slice(0, from)}\n${content.trim()}\n${document.slice(to)}`
+}
+
+/** Returns the text that `replaceSection` would replace. */
+export function sectionOf(document: string, name: string): string {
+  return document.slice(...boundsOf(document, name)).trim()
+}
+
+function boundsOf(document: string, name: string): [from: number, to: number] {
   const [opening, closing] = [`<!-- bench:${name} -->`, `<!-- /bench:${name} -->`]
   const from = document.indexOf(opening)
   const to = document.indexOf(closing, from)
   if (from < 0 || to < 0) throw new RangeError(`the document has no ${opening} ... ${closing}`)
-  return `${document.slice(0, from)}${opening}\n${content.trim()}\n${document.slice(to)}`
+  return [from + opening.length, to]
 }
 
 /** Prints progress to standard error. Standard output is for the report only. */

@@ -17,11 +17,11 @@ it('requireCommittedTree refuses new and changed code, but not changed reports',
   }
   git('init')
   mkdirSync(join(cwd, 'docs/performance'), { recursive: true })
-  write('old', 'broker.ts', 'README.md', 'docs/performance/raw.md')
+  write('old', 'broker.ts', 'README.md', 'docs/performance/kafka.md')
   assert.throws(() => requireCommittedTree(cwd), /Commit or remove: broker\.ts/)
   git('add', '.')
   git('commit', '--message', 'first')
-  write('new', 'README.md', 'docs/performance/raw.md')
+  write('new', 'README.md', 'docs/performance/kafka.md')
   requireCommittedTree(cwd)
   write('new', 'broker.ts')
   assert.throws(() => requireCommittedTree(cwd), /Commit or remove: broker\.ts$/)

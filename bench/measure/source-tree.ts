@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { projectDir } from './paths.ts'
 
 /** Benches write these files, and no figure depends on them. */
-const REPORT_PATHS = ['README.md', 'README.zh-CN.md', 'docs/performance.md', 'docs/performance']
+const REPORT_PATHS = ['README.md', 'README.zh-CN.md', 'docs/operations/sizing.md', 'docs/performance']
 
 /**
  * The changed and new files of a checkout, apart from the reports.

@@ -1,6 +1,6 @@
 import { table } from '../measure/report.ts'
 import { formatSpread, spreadOf } from '../measure/spread.ts'
-import { medianAt } from './report-cells.ts'
+import { medianAt, numberOf } from './report-cells.ts'
 
 const MEMBERS_PER_MACHINE = 12
 const GROUPS = 400
@@ -12,8 +12,7 @@ const MORE_SHARES_MIB =
 
 /** Extends the report of the bench `catalogue` to 100 machines, for docs/operations/sizing.md. */
 export function largeCluster(report: string): string {
-  const measured = (figure: string): number =>
-    Number(medianAt(report, { row: [figure], column: 'TernMQ' })?.replaceAll(',', ''))
+  const measured = (figure: string): number => numberOf(medianAt(report, { row: [figure], column: 'TernMQ' }))
   const [cpuPercent, idleMiB] = [measured('idle member: CPU, % of a core'), measured('idle member: RSS, MiB')]
   const fileMiB = measured('50,000 topics, a copy: file, MiB')
   const copyMiB = measured('50,000 topics, a copy: RSS after a start, MiB')

@@ -5,8 +5,10 @@ import { describe, it } from 'node:test'
 import { projectDir } from '../measure/paths.ts'
 import { table } from '../measure/report.ts'
 import { isPublishable, ReportTarget } from '../measure/report-target.ts'
-import { medianAt } from './report-cells.ts'
-import { NOT_MEASURED, summaryPages } from './summaries.ts'
+import { HEADLINES } from './headline-rows.ts'
+import { medianAt, tablesOf } from './report-cells.ts'
+import { pageOf, SECTIONS } from './sections.ts'
+import { headlines, NOT_MEASURED, publishedReport, summaryPages } from './summaries.ts'
 
 describe('the performance summaries', () => {
   it('have the figures of the reports', () => {
@@ -15,7 +17,43 @@ describe('the performance summaries', () => {
   })
 
   it('find each of their figures in a report', () => {
-    for (const [path, text] of summaryPages()) assert.ok(!text.includes(`| ${NOT_MEASURED} `), path)
+    for (const [path, text] of summaryPages())
+      assert.ok(!text.includes(` ${NOT_MEASURED} `) && !text.includes('NaN'), path)
+  })
+
+  it('give the README one table of at most eight figures, with the better one in bold', () => {
+    assert.ok(HEADLINES.length <= 8)
+    const report = table(
+      ['figure', 'TernMQ', 'Kafka', 'RabbitMQ 4.2.5'],
+      [
+        ['first stored record, ms', '1,200 (900..1,300)', '950', '-'],
+        ['classic: msgs/s', '1,200', '-', '950'],
+      ],
+    )
+    const [only, ...others] = tablesOf(headlines(() => report, 'en'))
+    const figuresOf = (about: string): unknown =>
+      only?.rows.find(([first]) => first?.startsWith(about))?.slice(1)
+    assert.deepEqual(others, [])
+    assert.deepEqual(figuresOf('start'), ['1,200', '[Kafka](docs/performance/kafka.md): **950**'])
+    assert.deepEqual(figuresOf('classic'), ['**1,200**', '[RabbitMQ](docs/performance/amqp.md): 950'])
+  })
+
+  it('rest on pages that have exactly the declared reports, each with its tables and its commit', () => {
+    const found = readdirSync(join(projectDir, 'docs/performance')).flatMap((name) => {
+      const page = `docs/performance/${name}`
+      const markers = readFileSync(join(projectDir, page), 'utf8').matchAll(/<!-- bench:(\S+) -->/g)
+      return [...markers].map(([, section]) => [section, page])
+    })
+    assert.deepEqual(
+      found.toSorted(),
+      Object.keys(SECTIONS)
+        .map((name) => [name, pageOf(name)])
+        .toSorted(),
+    )
+    for (const [name, { tables }] of Object.entries(SECTIONS)) {
+      assert.equal(tablesOf(publishedReport(name)).length, tables.length, name)
+      assert.match(publishedReport(name), /^Commit [\da-f]+, \d+ cores /m, name)
+    }
   })
 
   it('take a median from the table that has both its row and its column', () => {

@@ -1,25 +1,36 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { projectDir } from '../measure/paths.ts'
-import { replaceSection, table } from '../measure/report.ts'
+import { replaceSection, sectionOf, table } from '../measure/report.ts'
+import { HEADLINES, type Headline, type Language } from './headline-rows.ts'
 import { largeCluster } from './large-cluster.ts'
-import { medianAt, originOf } from './report-cells.ts'
-import { type SummaryRow, summaryTables } from './summary-rows.ts'
+import { medianAt, numberOf } from './report-cells.ts'
+import { pageOf } from './sections.ts'
 
 /** Replaces a figure that its report does not have. */
 export const NOT_MEASURED = 'not measured'
 
-/** Returns the text of a page in docs/performance/, by its name. */
-type Reports = (page: string) => string
+const TEXTS = {
+  en: {
+    head: ['figure', 'TernMQ', 'other broker'],
+    legend: 'These are medians on two cores, which client and broker share. The better figure is bold.',
+  },
+  zh: {
+    head: ['指标', 'TernMQ', '对比对象'],
+    legend: '以下数值均为中位数，客户端与 Broker 共用两个核心。较优的数值以粗体显示。',
+  },
+} as const
 
-export const publishedReport: Reports = (page) => read(`docs/performance/${page}.md`)
+/** Returns a report by the name of its section. */
+type Reports = (section: string) => string
+
+export const publishedReport: Reports = (section) => sectionOf(read(pageOf(section)), section)
 
 /** The files with a summary as they must be, by their paths in the project. */
 export function summaryPages(): Map<string, string> {
   const summaries = {
-    'README.md': headlines(publishedReport),
-    'README.zh-CN.md': headlines(publishedReport),
-    'docs/performance.md': fullSummary(publishedReport),
+    'README.md': headlines(publishedReport, 'en'),
+    'README.zh-CN.md': headlines(publishedReport, 'zh'),
     'docs/operations/sizing.md': largeCluster(publishedReport('catalogue')),
   }
   return new Map(
@@ -31,53 +42,21 @@ export function writeSummaries(): void {
   for (const [path, text] of summaryPages()) writeFileSync(join(projectDir, path), text)
 }
 
-/** All rows, each with its report and the measured commit. */
-export function fullSummary(reports: Reports): string {
-  const cellsOf = (row: SummaryRow): string[] => [
-    ...figuresOf(row, reports),
-    `[${row.page}](performance/${row.page}.md)`,
-    originOf(reports(row.page))?.commit ?? '',
-  ]
-  const tables = summaryTables.map(({ head, rows }) =>
-    table([...head, 'report', 'commit'], rows.map(cellsOf)),
-  )
-  return [
-    legend(
-      summaryTables.flatMap(({ rows }) => rows),
-      reports,
-    ),
-    ...tables,
-  ].join('\n\n')
+/** The README's table. Each row links to the page with its command, machine and commit. */
+export function headlines(reports: Reports, language: Language): string {
+  const { head, legend } = TEXTS[language]
+  const rows = HEADLINES.map((row) => {
+    const [ours = '', theirs] = figuresOf(row, reports(row.section))
+    return [row.about[language], ours, `[${row.peer}](${pageOf(row.section)}): ${theirs}`]
+  })
+  return `${legend}\n\n${table(head, rows)}`
 }
 
-function headlines(reports: Reports): string {
-  const shown = summaryTables
-    .map(({ head, rows }) => ({ head, rows: rows.filter(({ isHeadline }) => isHeadline) }))
-    .filter(({ rows }) => rows.length > 0)
-  const tables = shown.map(({ head, rows }) =>
-    table(
-      head,
-      rows.map((row) => figuresOf(row, reports)),
-    ),
-  )
-  return [
-    legend(
-      shown.flatMap(({ rows }) => rows),
-      reports,
-    ),
-    ...tables,
-  ].join('\n\n')
-}
-
-function figuresOf({ about, ours, page, theirs }: SummaryRow, reports: Reports): string[] {
-  return [about, ...[ours, theirs].map((cell) => medianAt(reports(page), cell) ?? NOT_MEASURED)]
-}
-
-function legend(rows: readonly SummaryRow[], reports: Reports): string {
-  const machines = new Set(rows.flatMap(({ page }) => originOf(reports(page))?.machine ?? []))
-  const caution =
-    machines.size > 1 ? ' Rows can be from different machines, so compare only within a row.' : ''
-  return `Medians. Client and server share a machine with ${[...machines].join(', or ')}. CPU time is the server's.${caution}`
+/** TernMQ's figure and the peer's, with the better one in bold. */
+function figuresOf({ better, ours, theirs }: Headline, report: string): string[] {
+  const medians = [ours, theirs].map((cell) => medianAt(report, cell) ?? NOT_MEASURED)
+  const best = (better === 'higher' ? Math.max : Math.min)(...medians.map(numberOf))
+  return medians.map((median) => (numberOf(median) === best ? `**${median}**` : median))
 }
 
 function read(path: string): string {
