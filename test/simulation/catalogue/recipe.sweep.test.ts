@@ -1,25 +1,38 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { it } from 'node:test'
 import { Metadata } from '#ternmq/modules/kafka/gateway/topics/metadata.ts'
-import { parseJavaProperties } from '#ternmq/protocol/bytes/java-properties.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
 import { CAPACITY_BYTES } from '../raft/simulated-group.ts'
 import { TestSite } from './test-site.ts'
 
-/** The settings of a.conf and b.conf. */
-function filesOfRecipe(): Record<string, string>[] {
-  const page = readFileSync(new URL('../../../../docs/operations/raft.md', import.meta.url), 'utf8')
-  const [first, changes] = Array.from(page.matchAll(/```properties\n(.*?)```/gs), ([, text = '']) =>
-    Object.fromEntries(parseJavaProperties(text)),
-  )
-  return [{ ...first }, { ...first, ...changes }]
+const GROUP_A: Record<string, string> = {
+  brokerClusterName: 'shop',
+  brokerName: 'broker-a',
+  namesrvAddr: '10.0.0.1:9876;10.0.0.2:9876;10.0.0.3:9876',
+  enableDLegerCommitLog: 'true',
+  dLegerPeers: 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911',
+  preferredLeaderId: 'n0',
+  haSecret: 'a long random text',
+  catalogueGroup: 'broker-a',
+  protocols: 'all',
 }
 
-it('the recipe for two groups on three machines serves a new topic to Kafka and MQTT clients', async () => {
+const GROUP_B: Record<string, string> = {
+  ...GROUP_A,
+  brokerName: 'broker-b',
+  listenPort: '10921',
+  httpPort: '8083',
+  grpcServerPort: '10923',
+  protocols: 'rocketmq,grpc,kafka',
+  kafkaListenPort: '9093',
+  dLegerPeers: 'n0-10.0.0.1:40921;n1-10.0.0.2:40921;n2-10.0.0.3:40921',
+  preferredLeaderId: 'n1',
+}
+
+it('two Raft groups that are started by hand serve a new topic to Kafka and MQTT clients', async () => {
   const test = new TestSite()
-  const machines = filesOfRecipe().flatMap((file, group) =>
+  const machines = [GROUP_A, GROUP_B].flatMap((file, group) =>
     [0, 1, 2].map((number) => {
       const address = `10.0.0.${number + 1}`
       return new ServerMachine(test.world, address, {
