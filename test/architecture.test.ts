@@ -319,7 +319,7 @@ describe('the source code', () => {
     assert.deepEqual(released.slice(-3), ['0.12.0', '0.2.0', '0.1.0'])
     const pages = [
       ...readdirSync(root).filter((name) => name.endsWith('.md')),
-      ...filesBelow('docs', '.md').filter((path) => !/^docs\/(decisions|api)\//.test(path)),
+      ...filesBelow('docs', '.md').filter((path) => !path.startsWith('docs/api/')),
     ]
     const files = [
       ...sources.filter(({ path }) => !isTest(path)),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { basename, dirname, join, normalize } from 'node:path'
+import { dirname, join, normalize } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { flagName } from '#ternmq/server/config/config.ts'
@@ -64,12 +64,11 @@ function headingsOf(page: string): string[] {
 }
 
 /**
- * Returns the path of a file that a page names: relative to the root, to `src/`, or to the layer of
+ * Returns the path of a file that a page names: relative to the root, to `src/`, or to the folder of
  * the page.
  */
 function findFile(page: string, name: string): string | undefined {
-  const folder = page.startsWith('src/') ? dirname(page) : `src/${basename(page, '.md')}`
-  return [`${folder}/${name}`, name, `src/${name}`].find((path) => existsSync(join(root, path)))
+  return [`${dirname(page)}/${name}`, name, `src/${name}`].find((path) => existsSync(join(root, path)))
 }
 
 describe('generated pages', () => {
@@ -163,7 +162,7 @@ describe('all pages', () => {
   it('list the layers and their imports as in tsconfig.json', () => {
     const page = read('docs/internals/architecture.md')
     const common = /^The common layers of all modules are (.*)$/m.exec(page)?.[1] ?? ''
-    const rows = [...page.matchAll(/^\| `([a-z\d/]+)` \|[^|]*\|([^|]*)\|$/gm)]
+    const rows = [...page.matchAll(/^\| \[`([a-z\d/]+)`\]\S+ \|[^|]*\|([^|]*)\|$/gm)]
     const named = Object.fromEntries(
       rows.map(([, layer = '', below = '']) => [
         layer,
@@ -177,10 +176,7 @@ describe('all pages', () => {
         normalize(join(layer, path)).replaceAll('\\', '/'),
       )
       assert.deepEqual(below.toSorted(), references.toSorted(), `the row of ${layer} in architecture.md`)
-      assert(
-        pages.includes(`docs/internals/${layer}.md`) || pages.includes(`src/${layer}/README.md`),
-        `${layer} has no page`,
-      )
+      assert(pages.includes(`src/${layer}/README.md`), `${layer} has no README`)
     }
     const layers = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
       .filter((name) => /.tsconfig\.json$/.test(name))

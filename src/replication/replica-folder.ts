@@ -3,7 +3,7 @@ import { StoreFile } from '../base/store-file.ts'
 
 export const RAFT_FOLDER = new StoreFile('ternmq/raft/', {
   about:
-    '[Raft log](../internals/raft.md) of a member: its vote, a snapshot of the tables, and the entries since',
+    '[Raft log](../../src/replication/raft/README.md) of a member: its vote, a snapshot of the tables, and the entries since',
   detectedBy: 'checksums',
   repairedFrom: 'replica',
   backup: 'leftOut',
