@@ -16,7 +16,7 @@ import type { Variables } from './programs.ts'
 /** All programs besides Node.js and npm. Debian's slim images have these, and no curl, git or compiler. */
 const PROGRAMS = ['sh', 'env', 'cat', 'chmod', 'install', 'kill', 'ln', 'mkdir', 'mv', 'touch']
 
-const NPM = '/usr/local/lib/node_modules/npm'
+export const NPM = '/usr/local/lib/node_modules/npm'
 
 export const BASE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 

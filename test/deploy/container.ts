@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -87,10 +87,13 @@ export class Container {
 
   /** Runs another command in the container, as `docker exec` does. */
   async exec(command: Command, env: Variables = {}): Promise<Result> {
-    const processId = await this.#processId
-    this.assertRunning()
-    const enter = ['nsenter', `--target=${processId}`, '--mount', '--pid', '--uts', '--net']
-    return resultOf([...enter, ...this.#inside(command, env)])
+    return resultOf(await this.#entering(command, env))
+  }
+
+  /** Starts another command in the container, with its input open. It ends with the container. */
+  async spawn(command: Command): Promise<ChildProcessWithoutNullStreams> {
+    const [program = '', ...args] = await this.#entering(command, {})
+    return spawn(program, args)
   }
 
   /** @throws Error if the exit code is not 0, or if an engine would have killed the container */
@@ -111,6 +114,13 @@ export class Container {
   async signal(signal: NodeJS.Signals): Promise<void> {
     const processId = await this.#processId
     if (!this.hasEnded && existsSync(`/proc/${processId}`)) process.kill(processId, signal)
+  }
+
+  async #entering(command: Command, env: Variables): Promise<Command> {
+    const processId = await this.#processId
+    this.assertRunning()
+    const enter = ['nsenter', `--target=${processId}`, '--mount', '--pid', '--uts', '--net']
+    return [...enter, ...this.#inside(command, env)]
   }
 
   #inside(command: Command, more: Variables): Command {

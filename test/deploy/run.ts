@@ -16,6 +16,7 @@ import { checkClone, checkContainer } from './container-checks.ts'
 import { checkSchemas } from './file-checks.ts'
 import { type Image, ImageBuild } from './image.ts'
 import { checkKubernetes, checkReleases } from './kubernetes-checks.ts'
+import { checkPages } from './pages/reader.ts'
 import { composeCommand, firstWorking, run } from './programs.ts'
 import { javaClientJars } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
@@ -33,6 +34,14 @@ const tools = {
   systemd: [
     () => firstWorking([['systemd-analyze']], ['--version']),
     'systemd-analyze (Debian package systemd)',
+  ],
+  clients: [
+    () =>
+      firstWorking(
+        [['sh']],
+        ['-c', 'for each in kcat mosquitto_pub amqp-get stomp; do ls /usr/bin/$each || exit; done'],
+      ),
+    'the Debian packages kcat, mosquitto-clients, amqp-tools and python3-stomp',
   ],
 } as const
 
@@ -60,11 +69,18 @@ const parts: readonly Part[] = [
   { name: 'kubernetes', about: 'three pods, with a rolling restart', needs: [], check: checkKubernetes },
   { name: 'helm', about: 'the chart with external access and TLS', needs: ['helm'], check: checkReleases },
   { name: 'systemd', about: 'the unit', needs: ['systemd'], check: checkSystemd },
+  {
+    name: 'pages',
+    about: 'the commands of README.md and docs/start',
+    needs: ['systemd', 'clients'],
+    check: (scene) => checkPages(scene, values.pages?.split(',')),
+  },
 ]
 
 const help = `npm run test:deploy -- [options]
-  --short       without clone, shards and the clients for Java, and with fewer cases
+  --short       without clone, shards, pages and the clients for Java, and with fewer cases
   --only a,b    run only these parts
+  --pages a,b   run only these pages, such as README,first-start
   --keep        keep images, stores and logs also if all checks pass
 
 ${parts.map(({ about, name }) => `  ${name.padEnd(12)}${about}`).join('\n')}
@@ -79,14 +95,15 @@ const { values } = parseArgs({
   options: {
     short: { type: 'boolean', default: false },
     only: { type: 'string' },
+    pages: { type: 'string' },
     keep: { type: 'boolean', default: false },
     inside: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
 const known = parts.map(({ name }) => name)
-const names =
-  values.only?.split(',') ?? known.filter((name) => !values.short || !['clone', 'shards'].includes(name))
+const usual = known.filter((name) => !values.short || !['clone', 'shards', 'pages'].includes(name))
+const names = values.only?.split(',') ?? (values.pages ? ['pages'] : usual)
 const unknown = names.find((name) => !known.includes(name))
 const chosen = parts.filter(({ name }) => names.includes(name))
 

@@ -57,10 +57,18 @@ export class Site {
     execFileSync('umount', ['/etc/hosts', '/etc/resolv.conf'])
   }
 
-  /** @param ownNames names that the container knows for itself, whatever DNS says */
-  async add(ownNames: readonly string[]): Promise<Place> {
+  /**
+   * @param ownNames names that the container knows for itself, whatever DNS says
+   * @param given an address in another network, which only other places of its /24 reach
+   */
+  async add(ownNames: readonly string[], given?: string): Promise<Place> {
     const machine: Machine = await this.#network.add()
-    const { device, host: address, prefix: network = [] } = machine
+    const { device, host, prefix: network = [] } = machine
+    const address = given ?? host
+    if (given) {
+      await run([...network, 'ip', 'address', 'flush', 'dev', device])
+      await run([...network, 'ip', 'address', 'add', `${given}/24`, 'dev', device])
+    }
     const hosts = this.#newHostsFile(this.#lab.newDir('hosts'), `${address} ${ownNames.join(' ')}\n`)
     const mounts = [
       { source: hosts, target: '/etc/hosts', isReadOnly: true },

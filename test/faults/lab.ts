@@ -53,7 +53,16 @@ export class Lab {
 
   /** Runs a check. It has passed if `work` resolves, with figures to print. */
   async check(title: string, work: () => Promise<string>): Promise<void> {
-    await this.#options.report.check(`${this.#suite} ${title}`, work)
+    await this.passes(title, work)
+  }
+
+  /** Runs a check that later ones depend on. */
+  passes(title: string, work: () => Promise<unknown>): Promise<boolean> {
+    return this.#options.report.check(`${this.#suite} ${title}`, work)
+  }
+
+  skip(title: string, reason: string): void {
+    this.#options.report.skip(`${this.#suite} ${title}`, reason)
   }
 
   /** Stops and removes all that the suites have started so far. */
