@@ -48,7 +48,7 @@ export const FURTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Tests that read sources and documents as text. */
-export const TEXT_TESTS = ['docs', 'reliability-page', 'architecture']
+export const TEXT_TESTS = ['docs', 'manual', 'reliability-page', 'architecture']
 
 /** Besides the layers below the modules, all tests depend on these. */
 const SHARED =
