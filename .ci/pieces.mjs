@@ -21,6 +21,7 @@ export const pieces = [
   npm('deploy-full', 'test:deploy'),
   suite('browser-full', 'test:browser'),
   { ...npm('release', 'release -- --check'), hasNoTests: true },
+  suite('site', 'suite -- site'),
   suite('keycloak', 'test:keycloak'),
   suite('soak', 'bench -- soak'),
   suite(

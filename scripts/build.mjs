@@ -25,8 +25,8 @@ const settings = [
   'node_modules/.package-lock.json',
 ].filter((path) => existsSync(path))
 
-/** Folders in dist/ that the bundlers write. */
-const bundled = ['page', 'program', 'entry-points', 'types']
+/** Folders in dist/ that the bundlers and the site's generator write. */
+const bundled = ['page', 'program', 'entry-points', 'types', 'site']
 
 writeCommandIndex()
 const pageStamp = hashOf([...settings, 'scripts/bundle-page.mjs', ...filesIn('dashboard', /\.\w+$/)])

@@ -1,5 +1,5 @@
 // Writes the generated pages of docs/, which test/reference-docs.test.ts compares with the code.
-// `npm run docs -- api` writes the API reference instead.
+// `npm run docs -- api` writes the API reference instead, and `-- site` the manual as a static site.
 import { writeFileSync } from 'node:fs'
 import { writeSummaries } from '../dist/bench/summary/summaries.js'
 import { clientOptionsDoc } from '../dist/scripts/docs/client-options-doc.js'
@@ -12,8 +12,9 @@ import { supportedRequests } from '../dist/test/supported-requests.js'
 
 const [, , name] = process.argv
 if (name === 'api') await import('./docs-api.mjs')
+else if (name === 'site') await import('./docs-site.mjs')
 else if (name !== undefined) {
-  process.stderr.write(`There are no docs ${name}. Names: api; without a name, the pages of docs/.\n`)
+  process.stderr.write(`There are no docs ${name}. Names: api, site; without a name, the pages of docs/.\n`)
   process.exitCode = 2
 } else {
   writeFileSync('docs/reference/settings.md', settingsDoc())

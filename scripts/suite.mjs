@@ -25,6 +25,7 @@ const SUITES = {
   monitoring: 'dist/test/monitoring/run.js',
   keycloak: 'dist/test/keycloak/run.js',
   browser: 'dist/test/browser/run.js',
+  site: 'test/site/run.mjs',
   terminal: 'test/terminal/run.mjs',
   mcp: 'test/mcp/run.mjs',
   deploy: 'dist/test/deploy/run.js',
