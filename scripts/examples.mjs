@@ -1,6 +1,6 @@
 // Runs all examples, or those whose names contain an argument, each in its own process. The server
 // is NAMESRV_ADDR, or one that the script starts: TernMQ, or Apache RocketMQ with --rocketmq
-// (requires a JDK and Maven). --official adds the examples with the official Java and Go clients, and
+// (requires a JDK and Maven). --official adds the examples with the official Java, JMS and Go clients, and
 // those for JUnit, pytest and `go test` (requires Maven, Go and Python 3 with venv). With NAMESRV_ADDR, the examples
 // for other protocols require their variables.
 
@@ -29,7 +29,12 @@ const settings = {
 }
 
 /** Examples for other protocols, with the variables for their addresses. */
-const addressVariables = { '18-kafka': 'KAFKA_BOOTSTRAP_SERVERS', '19-amqp': 'AMQP_URL' }
+const addressVariables = {
+  '18-kafka': 'KAFKA_BOOTSTRAP_SERVERS',
+  '19-amqp': 'AMQP_URL',
+  '20-mqtt': 'MQTT_URL',
+  'jms-client': 'OPENWIRE_URL',
+}
 
 const PYTEST = [
   'python3 -m venv target',
@@ -45,20 +50,20 @@ const suites = {
 }
 
 /** Examples of features that RocketMQ does not have. */
-const ternmqOnly = ['13-deduplication', ...Object.keys(addressVariables), ...Object.keys(suites)]
+const ternmqOnly = [
+  '13-deduplication',
+  '21-pipeline',
+  ...Object.keys(addressVariables),
+  ...Object.keys(suites),
+]
+
+const MAVEN_RUN = 'mvn -q -B -Dstyle.color=never compile exec:java -Dexec.mainClass'
 
 const official = {
   ...suites,
   'go-client': ['go', 'run', '.'],
-  'java-client': [
-    'mvn',
-    '-q',
-    '-B',
-    '-Dstyle.color=never',
-    'compile',
-    'exec:java',
-    '-Dexec.mainClass=QuickStart',
-  ],
+  'java-client': ['sh', '-c', `exec ${MAVEN_RUN}=QuickStart`],
+  'jms-client': ['sh', '-c', `${MAVEN_RUN}=Hello && exec ${MAVEN_RUN}=Orders`],
 }
 
 const { values: options, positionals: only } = parseArgs({
@@ -116,17 +121,26 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, variables } = {})
 
 async function startTernmq() {
   const ports = await freePorts()
+  const [amqp, mqtt, openwire] = [ports.spare, (await freePorts()).spare, (await freePorts()).spare]
   const broker = await BrokerProcess.create(ending, {
     ports,
     protocols: ['kafka'],
-    settings: { ...settings, dedupWindowMs: 600_000, amqpListenPort: ports.spare },
+    settings: {
+      ...settings,
+      dedupWindowMs: 600_000,
+      amqpListenPort: amqp,
+      mqttListenPort: mqtt,
+      openwireListenPort: openwire,
+    },
   })
   await broker.start()
   return {
     namesrv: broker.namesrv,
     variables: {
       KAFKA_BOOTSTRAP_SERVERS: `${broker.host}:${ports.kafka}`,
-      AMQP_URL: `amqp://${broker.host}:${ports.spare}`,
+      AMQP_URL: `amqp://${broker.host}:${amqp}`,
+      MQTT_URL: `mqtt://${broker.host}:${mqtt}`,
+      OPENWIRE_URL: `tcp://${broker.host}:${openwire}`,
     },
     stop: () => broker.stop(),
   }
