@@ -5,6 +5,8 @@ import * as polling from '../harness/eventually.ts'
 /** Longest wait for anything but a build. */
 export const PATIENCE_MS = 90_000
 
+export const BUILD_PATIENCE_MS = 900_000
+
 const RETRY_MS = 200
 
 export type Command = readonly string[]
@@ -35,7 +37,12 @@ export async function resultOf(
 ): Promise<Result> {
   const own = Object.entries(process.env).filter(([name]) => !/^(TERNMQ_|MQ_|COMPOSE_|NAMESRV_)/.test(name))
   const all = { ...Object.fromEntries(own), ...env }
-  const child = spawn(program, args, { cwd, env: all, stdio: ['ignore', 'pipe', 'pipe'], timeout: 900_000 })
+  const child = spawn(program, args, {
+    cwd,
+    env: all,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: BUILD_PATIENCE_MS,
+  })
   let [stdout, output] = ['', '']
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     stdout += text
@@ -59,8 +66,12 @@ export async function run(command: Command, options?: Options): Promise<string> 
   return stdoutOf(await resultOf(command, options), command.slice(0, 4).join(' '))
 }
 
-export function until(isDone: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  return polling.until(isDone, { what, withinMs: PATIENCE_MS })
+export function until(
+  isDone: () => boolean | Promise<boolean>,
+  what: string,
+  withinMs = PATIENCE_MS,
+): Promise<void> {
+  return polling.until(isDone, { what, withinMs })
 }
 
 /** Repeats steps until they succeed. On a busy machine, a request can time out, and a group can change its leader. */

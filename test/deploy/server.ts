@@ -6,6 +6,7 @@ import { basename, join, resolve } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { messageOf } from '#ternmq/base/errors.ts'
 import { BASE_PATH, makeBaseImage, NPM, registryAccess } from './base-image.ts'
+import { type CloneState, makeClone, type WorkFolder } from './clone.ts'
 import { Container, type Mount } from './container.ts'
 import { type Command, run, until, WITH_REGISTRY } from './programs.ts'
 import type { Scene } from './scene.ts'
@@ -52,26 +53,34 @@ export class Server {
   readonly #mounts: readonly Mount[]
   readonly #others: ReadonlyMap<string, Server>
 
-  private constructor(scene: Scene, name: string, place: Place, others: ReadonlyMap<string, Server>) {
+  private constructor(
+    scene: Scene,
+    name: string,
+    root: string,
+    place: Place,
+    others: ReadonlyMap<string, Server>,
+    work?: WorkFolder,
+  ) {
     this.name = name
-    this.root = scene.lab.newDir(name)
+    this.root = root
     this.address = place.address
     this.network = place.network
     this.#scene = scene
     this.#others = others
-    this.#mounts = makeRoot(scene, this.root)
+    this.#mounts = [...makeRoot(scene, root), ...(work?.mounts ?? [])]
     const options = {
       ...{ hostName: name, root: this.root, network: place.network },
       mounts: [...this.#mounts, ...place.mounts],
     }
     this.init = new Container(scene.lab, {
-      ...{ ...options, isReadOnly: false, user: { uid: 0, gids: [0] }, workDir: '/root' },
+      ...{ ...options, isReadOnly: false, user: { uid: 0, gids: [0] }, workDir: work?.path ?? '/root' },
       env: {
         PATH: BASE_PATH,
         HOME: '/root',
         LANG: 'C.UTF-8',
         TERM: 'xterm',
         npm_config_update_notifier: 'false',
+        ...work?.env,
       },
       command: ['bash', '-ec', INIT],
     })
@@ -81,16 +90,26 @@ export class Server {
   /**
    * @param address default: one that the test reaches
    * @param others the machines that `scp` reaches
+   * @param clone gives it a clone, in which its commands begin
    */
   static async start(
     scene: Scene,
     name: string,
     address?: string,
     others: ReadonlyMap<string, Server> = new Map(),
+    clone?: CloneState,
   ): Promise<Server> {
     const place = await scene.site.add([name], address)
     scene.site.name(name, place.address)
-    const server = new Server(scene, name, place, others)
+    const root = scene.lab.newDir(name)
+    const server = new Server(
+      scene,
+      name,
+      root,
+      place,
+      others,
+      clone && (await makeClone(scene, root, clone)),
+    )
     await server.#serveStandIns()
     await until(() => server.init.hasEnded || server.init.log.includes('booted'), `the start of ${name}`)
     server.init.assertRunning()

@@ -29,6 +29,13 @@ describe('a page with commands', () => {
     ])
   })
 
+  it('can begin in a clone', () => {
+    const clones = ['', run('clone'), run('installed-clone')].map(
+      (text) => readPage(text + block('sh')).clone,
+    )
+    assert.deepEqual(clones, [undefined, 'fresh', 'installed'])
+  })
+
   it('is refused if a block or a comment would be ignored', () => {
     const wrong: [string, RegExp][] = [
       [block('bash'), /mark commands with sh/],
@@ -42,6 +49,7 @@ describe('a page with commands', () => {
       [run('repeat') + run('background') + block('sh'), /repeat has no effect/],
       [run('fails') + block('sh'), /fails needs prints/],
       [run('on b') + block('sh'), /no machine b/],
+      [block('sh') + run('clone'), /before the first step/],
       [block('sh') + run('machine a 10.0.0.1'), /before the first step/],
     ]
     for (const [text, error] of wrong) assert.throws(() => readPage(text), error)

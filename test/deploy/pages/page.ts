@@ -1,4 +1,5 @@
 // Reads the blocks of a page of the manual, and the comments that say how to run them (test/README.md).
+import type { CloneState } from '../clone.ts'
 
 /** The commands of a `sh` block or of `given`. */
 export interface Commands {
@@ -28,13 +29,16 @@ export interface MachineSpec {
 }
 
 export interface Page {
+  readonly clone: CloneState | undefined
   readonly machines: readonly MachineSpec[]
   readonly steps: readonly Step[]
 }
 
 const MODES = ['background', 'repeat', 'fails'] as const
+const CLONES: Readonly<Record<string, CloneState>> = { clone: 'fresh', 'installed-clone': 'installed' }
+const BEFORE_STEPS = ['machine', ...Object.keys(CLONES)]
 const WITH_VALUE = ['machine', 'on', 'prints', 'background-prints', 'types', 'file', 'skip', 'given', 'check']
-const WITHOUT_VALUE = [...MODES, 'ctrl-c']
+const WITHOUT_VALUE = [...MODES, 'ctrl-c', ...Object.keys(CLONES)]
 
 const DEFAULT_MACHINE: MachineSpec = { name: 'laptop', address: '192.168.1.2' }
 
@@ -50,6 +54,7 @@ interface Comment {
 export function readPage(text: string): Page {
   const machines: MachineSpec[] = []
   const steps: Step[] = []
+  let clone: CloneState | undefined
   let pending: Comment[] = []
   let [line, end] = [0, 0]
   const add = (action: Action): void => {
@@ -61,9 +66,10 @@ export function readPage(text: string): Page {
     steps.push({ ...action, line, machines: names.length > 0 ? names : [all[0]?.name ?? ''] })
   }
   const addComment = ({ value, word }: Comment): void => {
-    if (word === 'machine' && steps.length > 0)
-      throw new Error('machines must be named before the first step')
+    if (BEFORE_STEPS.includes(word) && steps.length > 0)
+      throw new Error(`${word} must be before the first step`)
     if (word === 'machine') machines.push(machineOf(value))
+    else if (word in CLONES) clone = CLONES[word]
     else if (word === 'given') add(commandsOf(`${value}\n`, pending))
     else if (word === 'check') add({ kind: word, name: value })
     else if (word === 'ctrl-c') add({ kind: word })
@@ -89,7 +95,7 @@ export function readPage(text: string): Page {
   } catch (cause) {
     throw new Error(`line ${line}: ${cause instanceof Error ? cause.message : cause}`, { cause })
   }
-  return { machines: machines.length > 0 ? machines : [DEFAULT_MACHINE], steps }
+  return { clone, machines: machines.length > 0 ? machines : [DEFAULT_MACHINE], steps }
 }
 
 function commentOf(text: string): Comment {

@@ -24,11 +24,11 @@ export async function checkPages(scene: Scene, names?: readonly string[]): Promi
 
 /** Does the steps of a page, until one fails. */
 async function follow(scene: Scene, name: string, text: string): Promise<void> {
-  const { machines, steps } = readPage(text)
+  const { clone, machines, steps } = readPage(text)
   if (steps.length === 0) return
   const servers = new Map<string, Server>()
   for (const { address, name } of machines)
-    servers.set(name, await Server.start(scene, name, address, servers))
+    servers.set(name, await Server.start(scene, name, address, servers, clone))
   const readers = new Map([...servers].map(([name, server]) => [name, new Reader(scene, server)]))
   const passes = async (step: Step, reader: Reader): Promise<boolean> => {
     const title = `${name}:${step.line} on ${reader.server.name}`

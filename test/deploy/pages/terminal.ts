@@ -4,7 +4,7 @@ import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import type { Lab } from '../../faults/lab.ts'
-import { until } from '../programs.ts'
+import { BUILD_PATIENCE_MS, until } from '../programs.ts'
 import type { Server } from '../server.ts'
 
 const SHELL = "stty -echo cols 160 rows 50; PS1='[ended $?]' exec bash --norc --noediting -o pipefail -i"
@@ -18,6 +18,7 @@ export class Terminal {
   readonly #shell: ChildProcessWithoutNullStreams
   #output = ''
   #answer: string | undefined
+  #isBuilding = false
 
   private constructor(lab: Lab, server: Server, shell: ChildProcessWithoutNullStreams) {
     const logPath = join(lab.newDir(`terminal-of-${server.name}`), 'output.log')
@@ -59,6 +60,7 @@ export class Terminal {
     writeFileSync(join(this.#server.root, path), `trap 'return 2>/dev/null' ERR\n${commands}`)
     this.#output = ''
     this.#answer = answer
+    this.#isBuilding = /^npm ci\b/m.test(commands)
     this.#shell.stdin.write(`source ${path}\n`)
   }
 
@@ -84,7 +86,7 @@ export class Terminal {
   }
 
   #until(isDone: () => boolean, what: string): Promise<void> {
-    return until(isDone, what).catch((error: Error) =>
+    return until(isDone, what, this.#isBuilding ? BUILD_PATIENCE_MS : undefined).catch((error: Error) =>
       assert.fail(`${error.message}:\n${this.output.slice(-3000)}`),
     )
   }
