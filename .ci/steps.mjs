@@ -94,7 +94,7 @@ export const stages = [
           'scripts/types.mjs',
           'src/nestjs',
           'src/testing',
-          'docs/clients/testing.md',
+          'docs/start/testing.md',
         ],
         slow(npm('packed', 'test:packed -- --short')),
       ),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { within } from '#ternmq/test/harness/within.ts'
@@ -11,7 +11,7 @@ export const INSTALLED_MAIN = 'node_modules/ternmq/dist/program/main.js'
 const DASHBOARD_MS_MAX = 120_000
 
 /**
- * Does in a project what README describes: starts the server, sends a message from the command
+ * Does in a project what the first pages of the manual describe: starts the server, sends a message from the command
  * line, runs the first program, and loads the dashboard. Checks the links of the docs, too.
  */
 export async function sendFirstMessage({ cwd, t }) {
@@ -30,10 +30,9 @@ export function startInstalled(t, cwd) {
   return BrokerProcess.start(t, { cwd, main: join(cwd, INSTALLED_MAIN) })
 }
 
-/** Runs the README's first program. */
+/** Runs the first example, which is plain JavaScript. */
 export async function runFirstProgram(cwd, runtime, namesrv) {
-  const [, program] = /^```ts\n(.*?)^```$/ms.exec(readFileSync('README.md', 'utf8')) ?? []
-  writeFileSync(join(cwd, 'first.mjs'), program)
+  copyFileSync('examples/01-quick-start/main.ts', join(cwd, 'first.mjs'))
   const output = await runIn(cwd, [runtime, 'first.mjs'], { NAMESRV_ADDR: namesrv })
   for (const body of ['one', 'two', 'three']) assert.match(output, new RegExp(`received ${body}`))
 }

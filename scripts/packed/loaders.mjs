@@ -29,7 +29,8 @@ export async function checkJest({ cwd }) {
 }
 
 function manualsExample() {
-  const [, code] = /^```js\n(import [^`]*)^```$/ms.exec(readFileSync('docs/clients/testing.md', 'utf8')) ?? []
+  const page = readFileSync('docs/start/testing.md', 'utf8')
+  const [, code] = /^```js\n(import [^\n]* from 'vitest'[^`]*)^```$/m.exec(page) ?? []
   return code ?? assert.fail('the page on testing has no example for vitest and jest')
 }
 
