@@ -104,7 +104,7 @@ interface CopyProgress {
 
 /**
  * Backs up one store read-only, without its broker's help. The result is a state that a kill could have left, because
- * the log end is read after the tables and the segment list (docs/operations/backup.md#the-cut).
+ * the log end is read after the tables and the segment list (src/backup/README.md#the-cut).
  */
 export class StoreBackup {
   /** What is wrong with the store, besides damaged records. */

@@ -45,7 +45,7 @@ export interface MemoryRequester {
 }
 
 /**
- * Limits the heap for objects that a broker keeps for its clients (docs/operations/memory.md).
+ * Limits the heap for objects that a broker keeps for its clients (docs/operations/sizing.md#memory).
  *
  * - **State**: its owners register estimates with `track`. They call `admit` before a client adds state, but never for
  *   what they load or replicate.

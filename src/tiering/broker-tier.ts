@@ -42,7 +42,7 @@ export function tierFeature(parts: BrokerTierParts): FeatureFactory {
   return { name: 'tiered storage', create: (broker) => new BrokerTier(broker, parts) }
 }
 
-/** A broker's tiered storage: periodic rounds in which it reads or writes its bucket (docs/internals/tiering.md). */
+/** A broker's tiered storage: periodic rounds in which it reads or writes its bucket (src/tiering/README.md). */
 class BrokerTier implements BrokerFeature, Tier, Tiering {
   problem: string | undefined
   readonly #broker: Broker

@@ -1,4 +1,4 @@
-// Tests `ternmq mcp` with the official Python SDK and the MCP Inspector (docs/internals/mcp.md).
+// Tests `ternmq mcp` with the official Python SDK and the MCP Inspector (src/mcp/README.md).
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'

@@ -156,7 +156,7 @@ type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
     >
   >
 
-/** Warns of Kafka topics that would be on several brokers (docs/kafka/clusters.md#several-broker-groups). */
+/** Warns of Kafka topics that would be on several brokers (docs/kafka/clusters.md#broker-groups-outside-the-kafka-cluster). */
 function spreadTopicsWarning(plans: readonly ShownPlan[]): string {
   const topics = new Set(
     plans.flatMap(({ isKafkaMember, kafkaTopics = [] }) => (isKafkaMember ? [] : kafkaTopics)),

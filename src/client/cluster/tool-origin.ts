@@ -6,7 +6,7 @@ import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 
 const TIMEOUT_MS = 3000
 
-/** Identifies an admin tool and its user to each server (docs/tools/audit-log.md#addresses). */
+/** Identifies an admin tool and its user to each server (docs/reference/tools.md#addresses-in-the-audit-log). */
 export interface ToolOrigin {
   /** The admin tool through which the requests are made: `ternmq`, `dashboard` or `mcp`. */
   readonly via: string

@@ -1,7 +1,7 @@
 import { integer } from '../../base/setting.ts'
 import { StoreFile } from '../../base/store-file.ts'
 
-/** The settings of the metrics history, as documented in docs/tools/history.md. */
+/** The settings of the metrics history, as documented in docs/tools/dashboard.md#history. */
 export const trendSettings = {
   historyBytesMax: integer(
     28 * 1024 * 1024,

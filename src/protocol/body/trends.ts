@@ -1,4 +1,4 @@
-// The response to TERN_GET_TREND and TERN_GET_QUEUE_TREND (docs/tools/history.md).
+// The response to TERN_GET_TREND and TERN_GET_QUEUE_TREND (docs/tools/dashboard.md#history).
 
 import { JsonFields } from '../json/json-fields.ts'
 

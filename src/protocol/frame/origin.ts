@@ -1,4 +1,4 @@
-// TERN_STATE_ORIGIN: the first request of a tool on a connection (docs/tools/audit-log.md#addresses).
+// TERN_STATE_ORIGIN: the first request of a tool on a connection (docs/reference/tools.md#addresses-in-the-audit-log).
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Endpoint } from '../../base/host.ts'

@@ -1,4 +1,4 @@
-// What the tools know about the destinations of all protocols (docs/tools/summaries.md#overview).
+// What the tools know about the destinations of all protocols (docs/tools/doctor.md#overview).
 
 /** `share` is a shared subscription of MQTT. An exchange stores nothing, so only searches and problems name one. */
 export const DESTINATION_KINDS = ['topic', 'group', 'queue', 'exchange', 'session', 'share'] as const

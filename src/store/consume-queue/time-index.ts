@@ -40,7 +40,7 @@ interface Parts<Queue> {
 }
 
 /**
- * Sparse time index for the records that no segment covers (docs/internals/store.md#times-of-records). A search reads
+ * Sparse time index for the records that no segment covers (src/store/README.md#times-of-records). A search reads
  * and adds the offsets that have no span. So a lost or damaged file only costs time, and is not synced.
  */
 export class TimeIndex<Queue extends IndexedQueue> {

@@ -62,7 +62,7 @@ export interface ExpiryResult {
 /** Result of freeing space. `held`: more can be freed later. `growing`: more once the newest log file is full. */
 type ReclaimOutcome = 'freed' | 'held' | 'growing' | 'exhausted'
 
-/** Frees the space of dead records that share files with live ones (docs/internals/store.md#reclaiming-space). */
+/** Frees the space of dead records that share files with live ones (src/store/retention/README.md). */
 export class Reclaimer {
   /** Whether the log is sorted before the disk is full, because a full disk would lack the space for it. */
   sortsEarly = false

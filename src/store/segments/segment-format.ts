@@ -1,5 +1,5 @@
 // File layout: blocks | time table | block table | lookup table | block table | directory | directory
-// (docs/internals/segments.md)
+// (src/store/segments/README.md)
 import { bulkCrc } from '../files/bulk-crc.ts'
 
 export interface SegmentLayout {

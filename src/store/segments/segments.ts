@@ -44,7 +44,7 @@ interface Parts {
 
 const RUNS_PER_SLICE = 4096
 
-/** The records of a store that were sorted by queue (docs/internals/segments.md). */
+/** The records of a store that were sorted by queue (src/store/segments/README.md). */
 export class Segments {
   /** Log end when this process last removed aborted records from runs, based on the transaction markers before it. */
   decidedAt = 0

@@ -4,7 +4,7 @@ import type { Segment } from './run.ts'
 
 export const TIERED: FormatFeature = { name: 'tiered', level: 9 }
 
-/** What a store needs of its bucket (docs/internals/tiering.md). */
+/** What a store needs of its bucket (src/tiering/README.md). */
 export interface Tier {
   /** Whether tiering is active, so that records stay until they are uploaded. False below its feature level. */
   readonly isOn: boolean

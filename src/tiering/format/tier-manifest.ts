@@ -1,4 +1,4 @@
-// The format of the objects in a tiered storage bucket (docs/internals/tiering.md#format).
+// The format of the objects in a tiered storage bucket (docs/internals/formats.md#buckets).
 import type { LogMark, SavedLog } from '../../backup/manifest.ts'
 import type { TableSnapshotPosition } from '../../broker/tables/tier/tier-state.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../../store/segments/manifest.ts'

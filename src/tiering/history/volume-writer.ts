@@ -27,7 +27,7 @@ import { memberRow } from '../../store/segments/volume.ts'
 /** A volume keeps every eighth of each member segment's lookup table samples (fences), to save memory. */
 const FENCE_STEP = 8
 
-/** Writes a volume: one index over several segments in the bucket (docs/internals/tiering.md#volumes). */
+/** Writes a volume: one index over several segments in the bucket (src/tiering/README.md#volumes). */
 export class VolumeWriter {
   readonly #store: MessageStore
   readonly #name: string

@@ -30,7 +30,7 @@ export const CLAIM_REFUSALS = {
 } as const
 
 /**
- * Decides whether a broker may become the owner (docs/internals/tiering.md#owners).
+ * Decides whether a broker may become the owner (src/tiering/README.md#owners).
  * @returns the log offset up to which the content of the bucket stays valid
  */
 export function evaluateClaim(

@@ -22,7 +22,7 @@ const [properties, mark, traced] = [new PropertyScan(), new ProducerMark(), new 
 
 /**
  * Keeps messages of local-only topics out of one uploaded object, by the settings at its creation
- * (docs/internals/tiering.md#local-topics).
+ * (src/tiering/README.md#local-topics).
  */
 export class LocalTopicFilter {
   /** The local-only topics of which this filter has found a message. */

@@ -242,7 +242,7 @@ export class ClusterSchedule {
     }
   }
 
-  /** After damage without a checksum, the slave stops until an operator has chosen a copy (docs/operations/repair.md). */
+  /** After damage without a checksum, the slave stops until an operator has chosen a copy (docs/operations/reliability.md#repair-from-replicas). */
   #rebuildSlave(): void {
     const range = this.#damage.withoutChecksum
     if (!range) return

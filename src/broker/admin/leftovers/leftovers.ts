@@ -33,7 +33,7 @@ interface LeftoverSweeperParts {
 
 /**
  * Frees what the broker still has in memory for topics and groups that do not exist
- * (docs/internals/owners.md). It deletes no message and no offset.
+ * (src/broker/admin/leftovers/README.md). It deletes no message and no offset.
  */
 export class LeftoverSweeper implements BrokerFeature {
   readonly #parts: LeftoverSweeperParts

@@ -30,7 +30,7 @@ interface Engine {
 
 /**
  * Tells the store, in any role, which queue engine records it can free
- * (docs/internals/store.md#records-that-die-singly).
+ * (src/store/retention/README.md#records-that-die-singly).
  */
 export class QueueSpaceReclaimer implements RecordOwner {
   readonly topic = QUEUES_TOPIC

@@ -15,7 +15,7 @@ interface ChangeOptions {
   readonly untilMs?: number | undefined
 }
 
-/** The state that all broker groups of a cluster share (docs/internals/catalogue.md). Reads use the local copy. */
+/** The state that all broker groups of a cluster share (src/cluster/catalogue/README.md). Reads use the local copy. */
 export class Catalogue implements BrokerFeature {
   readonly table: CatalogueTable = new CatalogueTable(() => {
     for (const listener of [...this.#listeners]) listener()

@@ -1,4 +1,4 @@
-// Local topics have `remote.storage.enable=false`, and are never uploaded (docs/internals/tiering.md#local-topics).
+// Local topics have `remote.storage.enable=false`, and are never uploaded (src/tiering/README.md#local-topics).
 import { LOCAL_TOPICS } from '../../../base/release.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../../../protocol/model/remote-storage.ts'
 import type { MessageStore } from '../../../store/message-store.ts'

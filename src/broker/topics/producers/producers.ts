@@ -41,7 +41,7 @@ export interface TransactionOwner {
 }
 
 /**
- * The state of idempotent and transactional Kafka producers in each queue (docs/kafka/idempotence.md). It is derived
+ * The state of idempotent and transactional Kafka producers in each queue (docs/kafka/records.md#idempotence). It is derived
  * from the producer marks of the records, so a queue without marks has no state.
  */
 export class Producers implements BrokerFeature {

@@ -1,4 +1,4 @@
-// Finds the topics from which the broker has copied a record (docs/operations/security.md#who-can-read-a-message).
+// Finds the topics from which the broker has copied a record (docs/reference/operations.md#copies-of-a-message).
 
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'

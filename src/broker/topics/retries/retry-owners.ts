@@ -28,7 +28,7 @@ interface RetryOwnersParts extends TracerParts {
 
 /**
  * Decides which group a retry belongs to. Names are ambiguous: `%RETRY%a_b` is the retry topic of group `a_b`, and also
- * that of group `a` for its pops from topic `b` (docs/internals/names.md).
+ * that of group `a` for its pops from topic `b` (src/broker/topics/retries/README.md).
  */
 export class RetryOwners {
   /** How many retries of unknown owner went to several groups since startup, and the topic of the last one. */

@@ -9,7 +9,7 @@ interface Source {
   readonly queues: Promise<QueueReport>
 }
 
-/** Metrics of the queues in virtual hosts (docs/amqp/tools.md#metrics). */
+/** Metrics of the queues in virtual hosts (docs/reference/amqp.md#metrics). */
 export const queueMetrics: readonly Metric<Source>[] = [
   gauge('ternmq_queues', 'Queues of all virtual hosts', [], async ({ queues }) =>
     singleSample((await queues).queueCount),

@@ -14,7 +14,7 @@ type NumericTotalsField = {
   [Name in keyof SessionTotals]: SessionTotals[Name] extends number ? Name : never
 }[keyof SessionTotals]
 
-/** The metrics for MQTT sessions (docs/mqtt/tools.md#metrics). No label contains text from a client. */
+/** The metrics for MQTT sessions (docs/reference/mqtt.md#metrics). No label contains text from a client. */
 export const sessionMetrics: readonly Metric<Source>[] = [
   sessionGauge('sessions', 'MQTT sessions, connected or offline', 'sessions'),
   sessionGauge('connected_sessions', 'MQTT sessions with a connection', 'connected'),

@@ -1,4 +1,4 @@
-// Maps the properties of a queue message to the headers of a topic record (docs/amqp/topics.md).
+// Maps the properties of a queue message to the headers of a topic record (docs/jms/protocols.md).
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import type { MessageProperties } from '../types/message-format.ts'
 import { NO_FIELDS, textOf } from '../types/table.ts'

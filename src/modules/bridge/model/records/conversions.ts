@@ -1,4 +1,4 @@
-// Converts messages between MQTT's format, which only sessions store, and that of other queues (docs/mqtt/topics.md).
+// Converts messages between MQTT's format, which only sessions store, and that of other queues (docs/jms/protocols.md).
 
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ConvertedMessage } from '../../../amqp/model/formats/converted-message.ts'

@@ -42,7 +42,7 @@ const MISSED_SUBSCRIBERS = 'MQTT subscribers do not get the message'
 
 const ALL_BINDINGS: BindingFilter = () => true
 
-/** Connects MQTT sessions with the `amq.topic` exchange and with log topics (docs/mqtt/topics.md). */
+/** Connects MQTT sessions with the `amq.topic` exchange and with log topics (docs/jms/protocols.md). */
 export class SessionBridge implements ProtocolBridge, FeedConsumer {
   mappings: readonly TopicMapping[] = []
   isGuarded = (): boolean => false

@@ -8,7 +8,7 @@ import { placementHandlers } from './placement-calls.ts'
 import { REFUSED_CALLS } from './refused-calls.ts'
 import { scramUserHandlers } from './scram-users.ts'
 
-/** Kafka's admin calls that are about neither topics, groups nor transactions (docs/kafka/admin.md). */
+/** Kafka's admin calls that are about neither topics, groups nor transactions (docs/kafka/security.md#users-and-acls-with-kafkas-tools). */
 export function adminApiFamily(parts: GatewayParts): ApiFamily {
   const families = [
     aclHandlers,

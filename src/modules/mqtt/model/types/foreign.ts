@@ -1,4 +1,4 @@
-// Names and permissions for messages that MQTT shares with other protocols (docs/mqtt/topics.md).
+// Names and permissions for messages that MQTT shares with other protocols (docs/jms/protocols.md).
 
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { TopicRight } from '../../../amqp/model/types/clients.ts'

@@ -149,5 +149,5 @@ function layoutTable({ queues }: StaticTopicLayout, note: Lines | undefined): Ou
   return table(rows, undefined, note)
 }
 
-/** CLI subcommands for static topics (docs/operations/static-topics.md). */
+/** CLI subcommands for static topics (docs/operations/replication.md#static-topics). */
 export const staticTopicVerbs: readonly Verb[] = [staticVerb, remapVerb]

@@ -86,7 +86,7 @@ interface PopServiceParts {
 /**
  * Consumption by pop: the broker chooses the messages for each client and stores which client holds
  * them until when. Clients acknowledge single messages. Messages that are not acknowledged in time
- * are delivered again (docs/messaging/pop.md). This class runs the timer and writes the revive log; the rules
+ * are delivered again (docs/messaging/README.md#pop). This class runs the timer and writes the revive log; the rules
  * are in the classes it uses.
  */
 export class PopService implements BrokerFeature {

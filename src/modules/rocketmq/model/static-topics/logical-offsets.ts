@@ -30,7 +30,7 @@ export interface PlacedSegment {
 }
 
 /**
- * Offsets of logical queues (docs/operations/static-topics.md). As in RocketMQ, a group has an offset in each segment,
+ * Offsets of logical queues (docs/operations/replication.md#static-topics). As in RocketMQ, a group has an offset in each segment,
  * at the broker of that segment. All methods reject with MqError, also if such a broker does not respond.
  */
 export class LogicalOffsets {

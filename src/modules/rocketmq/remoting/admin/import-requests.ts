@@ -39,7 +39,7 @@ export const importRequests = {
   TERN_IMPORT_OFFSETS: asTraffic(onCluster('Update'), { atSlave: 'change' }),
 } satisfies RequestDeclarations
 
-/** Requests of `ternmq import` to its source and its target (docs/migration/import.md#requests). */
+/** Requests of `ternmq import` to its source and its target (docs/reference/rocketmq.md#import). */
 export function importHandlers(broker: Broker, senders: SenderPermissions): HandlersByCode {
   const records = new ImportedRecords(broker)
   const committed = new CommittedRecords(broker)

@@ -9,7 +9,7 @@ export type SourcePeer = Pick<Peer, 'isLocal' | 'origin'> & { readonly remote: E
 /** The IP address that a connection's requests come from, and any unproven address that it claims. */
 type SourceAddress = Pick<CallerSource, 'claimed' | 'ip'>
 
-/** Decides whether to trust the origin address that a connection reports (docs/tools/audit-log.md#addresses). */
+/** Decides whether to trust the origin address that a connection reports (docs/reference/tools.md#addresses-in-the-audit-log). */
 export class SourceAddresses {
   readonly #key: string | undefined
   readonly #byOrigin = new WeakMap<StatedOrigin, SourceAddress>()

@@ -20,7 +20,7 @@ interface StaticTopicsParts {
   readonly dispatcher: RequestDispatcher
 }
 
-/** Static topic support for the remoting gateway's handlers (docs/operations/static-topics.md). */
+/** Static topic support for the remoting gateway's handlers (docs/operations/replication.md#static-topics). */
 export class StaticTopics {
   readonly offsets: LogicalOffsets
   readonly #cleaner: MappingCleaner
