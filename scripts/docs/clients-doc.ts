@@ -68,7 +68,7 @@ export const clientsDoc: readonly string[] = [
   '| Python, `rocketmq` (C++ client `librocketmq` 1.2) | 0.4.4 | works |',
   '| Rust, `rocketmq-client-rust` | 1.0.0 | sends and push consumers work; the rest was not tested |',
   '| `mqadmin`, `rocketmq-tools` | 5.5.0 | works, see [below](#mqadmin) |',
-  '| | 4.9.8 | works, except `updateGlobalWhiteAddr` ([security](../operations/security.md#acl-10)) |',
+  '| | 4.9.8 | works, except `updateGlobalWhiteAddr` ([security](operations.md#acl-10)) |',
   '| [gRPC](../clients/grpc.md): Java, `rocketmq-client-java` | 5.2.2 | works |',
   '| gRPC: Go, `rocketmq-clients/golang` | 5.1.4 | works |',
   '| gRPC: Python, `rocketmq-python-client` | 5.1.2 | works |',

@@ -16,7 +16,7 @@ import { startApp } from './test-app.ts'
 
 const orders = (body: string, rest: object = {}) => ({ topic: 'orders', body, ...rest })
 
-/** Features of rocketmq-spring with the names of this module. docs/clients/nestjs.md has the same table. */
+/** Features of rocketmq-spring with the names of this module. */
 describe('features of RocketMQTemplate', () => {
   it('send: single messages, batches, oneway, by hash key, with a selector', async () => {
     await using broker = await createTestBroker({ topics: ['orders'] })

@@ -13,14 +13,14 @@ export const SETTINGS_FILE = new StateFile<object>('config/dynamic.json', {
 
 export const MACHINE_FILE = new StateFile<object>('ternmq/machine.json', {
   about:
-    'the [members of this machine](../operations/shards.md#machines), so that they start while the catalogue is down',
+    'the [members of this machine](clusters.md#machines), so that they start while the catalogue is down',
   detectedBy: 'twin',
   repairedFrom: 'twin',
   codec: INDENTED_JSON,
 })
 
 export const REMOVED_FOLDER = new StoreFile('removed/', {
-  about: 'stores of [members that have left this machine](../operations/shards.md#removed-members)',
+  about: 'stores of [members that have left this machine](../operations/scaling.md#remove-a-broker-group)',
   detectedBy: 'nothing',
   repairedFrom: 'nowhere',
   backup: 'leftOut',
