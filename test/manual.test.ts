@@ -78,16 +78,6 @@ describe('the manual', () => {
     )
   })
 
-  it('lists each page in an index', () => {
-    const listed = ['docs', 'docs/decisions'].flatMap((folder) =>
-      [...read(`${folder}/README.md`).matchAll(/\]\(([^)#]+)\)/g)].map(([, path]) => `${folder}/${path}`),
-    )
-    assert.deepEqual(
-      pages.filter((page) => !listed.includes(page)),
-      ['docs/README.md'],
-    )
-  })
-
   it('has a short README', () => {
     assertAtMost(wordsOf('README.md'), README_WORDS_MAX, 'words in README.md')
   })

@@ -96,7 +96,7 @@ describe('all pages', () => {
   it('are in the index of the manual', () => {
     const index = read('docs/README.md')
     const lost = pages
-      .filter((page) => /^docs\/(?!README|(decisions|internals|performance|protocol)\/)/.test(page))
+      .filter((page) => /^docs\/(?!README|decisions\/\d)/.test(page))
       .filter((page) => !index.includes(`](${page.slice('docs/'.length)})`))
     assert.deepEqual(lost, [])
   })
