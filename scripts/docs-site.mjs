@@ -1,5 +1,6 @@
 // Builds the manual as a static site in dist/site/, with VitePress. Like TypeDoc in docs-api.mjs, it is
-// installed in a temporary folder. Requires the npm registry.
+// installed in a temporary folder. Requires the npm registry. Further arguments go to `vitepress build`, such as
+// `--base /manual/` for a site below the root of its host.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -29,7 +30,7 @@ try {
   rmSync(OUT, { recursive: true, force: true })
   execFileSync(
     process.execPath,
-    ['node_modules/vitepress/bin/vitepress.js', 'build', '--outDir', resolve(OUT)],
+    ['node_modules/vitepress/bin/vitepress.js', 'build', '--outDir', resolve(OUT), ...process.argv.slice(3)],
     options,
   )
   process.stdout.write(

@@ -1,9 +1,7 @@
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, extname, join, posix } from 'node:path'
 import { IMAGE, replaceTargets, stagedPathOf } from './links.mjs'
-
-/** Entries that the list of a folder leaves out: hidden ones, results of builds, and the secrets of local trials. */
-const UNLISTED = /^(\..*|node_modules|target|dist|data|secrets\.conf)$/
 
 /** The search covers only these, so that notes for developers and source files do not fill its results. */
 const SEARCHED = /^(README|docs\/.*)\.md$/
@@ -34,10 +32,15 @@ export function stagePages(firstPages, dir) {
   return broken
 }
 
+/** Leaves out what git does not track, such as results of builds and the keys of local trials. */
+function trackedEntriesOf(folder) {
+  const paths = execFileSync('git', ['ls-files', '-z'], { cwd: folder, encoding: 'utf8' }).split('\0')
+  return [...new Set(paths.map((path) => path.split('/')[0]))].filter((name) => name !== '')
+}
+
 function markdownOf(source) {
   if (statSync(source).isDirectory()) {
-    const names = readdirSync(source).filter((name) => !UNLISTED.test(name))
-    const items = names.map((name) => `- [\`${name}\`](${posix.basename(source)}/${name})`)
+    const items = trackedEntriesOf(source).map((name) => `- [\`${name}\`](${posix.basename(source)}/${name})`)
     return `# \`${source}/\`\n\n${items.join('\n')}\n`
   }
   const text = readFileSync(source, 'utf8')
