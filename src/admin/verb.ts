@@ -389,6 +389,8 @@ export async function pause({ clock, signal }: VerbContext, ms: number): Promise
   })
 }
 
-export function done(text: Lines, fields?: Row): Output {
+export type Done = Extract<Output, { kind: 'done' }>
+
+export function done(text: Lines, fields?: Row): Done {
   return { kind: 'done', text, ...(fields && { record: fields }) }
 }

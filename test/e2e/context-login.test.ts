@@ -33,7 +33,13 @@ it('one context replaces the variables of a server with users and TLS [sweep]', 
     `context create prod ${namesrv} --user ${ROOT.accessKey} --password-file password --tls tls/ca.pem`,
   )
 
-  await succeeds('user create shop --password long-enough')
+  for (const typo of ['--allow Pub', '--allow Publish --on Topic:orders', '--allow Pub --on Topik:orders'])
+    assert.notEqual((await run(`user create shop --password long-enough ${typo}`)).code, 0, typo)
+  assert.doesNotMatch(await succeeds('user list'), /\bshop\b/)
+  await succeeds('user create shop --password long-enough --allow Pub --on Topic:orders,Queue:jobs')
+  assert.match(await succeeds('acl list --subject User:shop'), /Topic:orders +Pub +Allow/)
+  assert.equal((await run('user create shop --password another-one --allow All --on Topic:orders')).code, 1)
+  assert.doesNotMatch(await succeeds('acl list --subject User:shop'), /\bAll\b/)
   assert.match(await succeeds('user list'), /\bshop\b/)
   const shown: { user: string }[] = JSON.parse(await succeeds('user show shop --json'))
   assert.deepEqual(

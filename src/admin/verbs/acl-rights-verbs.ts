@@ -13,7 +13,7 @@ import { listOption, oneOf, required, splitCommaList, text } from '../option.ts'
 import { changeUsers, USER_MISSING_ERROR } from '../users/change-users.ts'
 import { nothingRemoved } from '../users/repeated-change.ts'
 import { weakDenials } from '../users/weak-denials.ts'
-import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { type Done, done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, serverOptions } from './acl-common.ts'
 import { type AclGrantInput, keptDefaultWarnings, replacementWarnings } from './replaced-policies.ts'
 import { brokerOptions } from './selection.ts'
@@ -62,7 +62,7 @@ function rightsVerb(
   })
 }
 
-async function putRights(context: VerbContext, given: AclGrantInput, code: number): Promise<Output> {
+export async function putRights(context: VerbContext, given: AclGrantInput, code: number): Promise<Done> {
   const { cluster, warn } = context
   const { subject } = given
   const resources = splitCommaList(given.resources).flatMap(expandVhost)

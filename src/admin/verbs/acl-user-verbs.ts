@@ -1,4 +1,7 @@
+import { parseAction } from '../../auth/policy.ts'
+import { parseResourcePattern } from '../../auth/resource.ts'
 import { isBuiltInRole, parseRoleName, ROLE_PREFIX } from '../../auth/roles.ts'
+import { expandVhost } from '../../auth/vhost-policies.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { HAS_ROLES, RequestCode } from '../../protocol/frame/request-code.ts'
@@ -14,8 +17,10 @@ import { givenPassword, typedPassword } from '../password.ts'
 import { changeUsers } from '../users/change-users.ts'
 import { nothingRemoved } from '../users/repeated-change.ts'
 import type { UserServerChoice } from '../users/user-servers.ts'
-import { done, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { type Done, done, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, serverOptions } from './acl-common.ts'
+import { putRights } from './acl-rights-verbs.ts'
+import type { AclGrantInput } from './replaced-policies.ts'
 import { brokerOptions } from './selection.ts'
 
 const userTypes = ['Normal', 'Super'] as const
@@ -40,6 +45,8 @@ const createUser = verb('acl', 'create-user', {
     type: oneOf('Normal', userTypes, 'a Super user may do everything'),
     roles: rolesOption,
     external: externalOption,
+    allow: text('actions', 'also allow these actions, such as Pub,Sub, as acl grant does'),
+    on: text('resources', 'the resources for these actions, such as Topic:orders,Group:billing'),
     ...serverOptions,
   },
   positional: ['username'],
@@ -55,6 +62,7 @@ const createUser = verb('acl', 'create-user', {
   },
   mcp: { about: 'Creates a user. Its password stays in this conversation.' },
   async run(context, input) {
+    const grant = grantOf(input)
     const given = await givenPassword(context, input)
     const password = given ?? (input.external ? undefined : await typedPassword(context))
     if (password === undefined && !input.external)
@@ -65,7 +73,15 @@ const createUser = verb('acl', 'create-user', {
       username: input.username,
       ...(await identityOf(context, input)),
     }
-    return putUserOnAllServers(context, input, RequestCode.AUTH_CREATE_USER, fastJsonBytes(user))
+    const output = await putUserOnAllServers(
+      context,
+      input,
+      RequestCode.AUTH_CREATE_USER,
+      fastJsonBytes(user),
+    )
+    if (!grant) return output
+    const granted = await putRights(context, { ...input, ...grant }, RequestCode.AUTH_CREATE_ACL)
+    return { ...output, text: [output.text, granted.text].flat() }
   },
 })
 
@@ -211,6 +227,21 @@ const users = verb('acl', 'users', {
   },
 })
 
+/** Checks `--allow` and `--on` before the user is created, so that a typo leaves nothing behind. */
+function grantOf(input: {
+  readonly username: string
+  readonly allow: string | undefined
+  readonly on: string | undefined
+}): Omit<AclGrantInput, keyof UserServerChoice> | undefined {
+  const { allow: actions, on: resources, username } = input
+  if (actions === undefined && resources === undefined) return undefined
+  if (!actions || !resources)
+    throw new ClientError('invalidParameter', 'Give both the actions to allow and the resources for them.')
+  for (const action of splitCommaList(actions)) parseAction(action)
+  for (const resource of splitCommaList(resources).flatMap(expandVhost)) parseResourcePattern(resource)
+  return { subject: `User:${username}`, actions, resources, decision: 'Allow', sourceIps: undefined }
+}
+
 /** Returns the fields for roles and external users, and warns of roles that give nothing. */
 async function identityOf(
   { cluster, warn }: VerbContext,
@@ -242,7 +273,7 @@ async function putUserOnAllServers(
   input: UserServerChoice & { readonly username: string },
   code: number,
   body: Buffer,
-): Promise<Output> {
+): Promise<Done> {
   const { username } = input
   const { brokers, names } = await changeUsers(context, input, {
     username,
