@@ -7,6 +7,11 @@ import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
  */
 const LAG_BYTES_MAX = 16 * 1024 * 1024
 
+/** Returns why the next broker of this one's group must not be stopped yet. */
+export function catchUpProblem(broker: Broker | undefined): string | undefined {
+  return syncProblem(broker?.replication?.status()) ?? queueLoadingProblem(broker)
+}
+
 /**
  * Returns why this broker is not in sync with its group. Undefined for an in-sync replica, and for a master or leader
  * that lacks no messages.

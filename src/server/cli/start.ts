@@ -286,6 +286,7 @@ function httpServingOf(
 ): HttpRouteState {
   return {
     problem: async () => problemOf(servers.system) ?? running.machine?.problem(),
+    childCatchUpProblem: async () => running.machine?.supervisor.catchUpProblem(),
     get broker() {
       return servers.system.broker
     },

@@ -1,3 +1,4 @@
+import { catchUpProblem } from '../../monitoring/sync-problem.ts'
 import type { ProcessServers } from '../system/process-servers.ts'
 import {
   type BrokerUpdate,
@@ -39,6 +40,7 @@ export function answerSupervisor(servers: ProcessServers): void {
     const usage = { cpuUs: cpu.user + cpu.system, residentBytes: process.memoryUsage.rss() }
     void sendToSupervisor({
       problem: problemOf(system) ?? '',
+      catchUpProblem: catchUpProblem(system.broker),
       isLeader,
       isWaiting: system.isWaitingForCatalogue,
       usage,

@@ -1,5 +1,5 @@
 import { isIP, isIPv4 } from 'node:net'
-import { networkInterfaces } from 'node:os'
+import { hostname, networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
@@ -231,6 +231,12 @@ function lookUpWithTimeout({ clock, lookup }: Host, name: string): Promise<reado
       .finally(() => timer.cancel())
       .then(resolve, reject)
   })
+}
+
+/** Returns this machine's host name and all its addresses. */
+export function ownHosts(): string[] {
+  const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? [])
+  return [hostname(), ...interfaces.map(({ address }) => address)]
 }
 
 /** Returns this machine's first non-loopback IPv4 address. */

@@ -5,7 +5,7 @@ import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
 import { modules as builtIn } from '../modules.ts'
 import { protocolsOf } from '../protocols.ts'
-import { checkBindAddress, exposedProtocolsOf, warnOfOpenProxyRange } from './addresses.ts'
+import { checkBindAddress, exposedProtocolsOf, ownHosts, warnOfOpenProxyRange } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type HostNameDefault } from './broker-identity.ts'
 import { environmentSettings, type RawSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
@@ -13,7 +13,7 @@ import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './forme
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { checkPortConflicts, portDefaultsOf } from './ports.ts'
 import { ALL_PROTOCOLS } from './protocol-choice.ts'
-import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
+import { ownMemberOf, raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, settingsWith } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
@@ -95,7 +95,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   warnOfNamesrvOverride(line, config.namesrvAddr, file.namesrvAddr, host.log)
   const isSet = (name: string): boolean => isSettingName(name, table) && sources.get(name) !== 'default'
   // The config is changed in place, because each copy of so many settings slows the start.
-  Object.assign(config, portDefaultsOf(protocols, config, isSet, isTemporary))
+  Object.assign(config, portDefaultsOf(protocols, config, isSet, isTemporary), ownMemberOf(config, ownHosts))
   checkPortConflicts(protocols, config, isSet)
   checkBindAddress(config, line.isInsecureOpen, protocols)
   checkMetricsTarget(config)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { preferredLeadersOf, raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { readConfig } from './config.ts'
-import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
+import { ownMemberOf, raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import type { Config } from './settings.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }
@@ -53,9 +53,26 @@ describe('the settings of a Raft group', () => {
     assert.equal(raftIdentityOf(configOf({ dLegerGroup: 'RaftNode00' })).dLegerGroup, 'RaftNode00')
   })
 
+  it('name the member of this machine without dLegerSelfId, if there is exactly one', () => {
+    const memberOf = (changed: Record<string, string>, ...hosts: string[]): Partial<Config> => {
+      const given = { dLegerSelfId: '', dLegerPeers: 'n0-10.0.0.1:1;n1-mq2:1;n2-[fd00::3]:1', ...changed }
+      return ownMemberOf(configOf({ bindAddress: '0.0.0.0', ...given }), () => ['172.17.0.1', ...hosts])
+    }
+    assert.deepEqual(memberOf({}, '10.0.0.1'), { dLegerSelfId: 'n0', brokerIP1: '10.0.0.1' })
+    assert.deepEqual(memberOf({}, 'mq2'), { dLegerSelfId: 'n1', brokerIP1: 'mq2' })
+    assert.deepEqual(memberOf({}, 'fd00::3'), { dLegerSelfId: 'n2', brokerIP1: 'fd00::3' })
+    assert.deepEqual(memberOf({ brokerIP1: 'mq2' }, '10.0.0.1'), { dLegerSelfId: 'n1' })
+    assert.deepEqual(memberOf({ advertisedAddress: 'outer:1' }, 'mq2'), { dLegerSelfId: 'n1' })
+    assert.deepEqual(memberOf({ bindAddress: '10.0.0.2' }, 'mq2'), { dLegerSelfId: 'n1' })
+    assert.deepEqual(memberOf({}), {})
+    assert.deepEqual(memberOf({}, '10.0.0.1', 'mq2'), {})
+    assert.deepEqual(memberOf({ dLegerSelfId: 'n2' }, 'mq2'), {})
+    assert.deepEqual(memberOf({ enableDLegerCommitLog: 'false' }, 'mq2'), {})
+  })
+
   const refused: [Record<string, string>, RegExp][] = [
-    [{ dLegerPeers: '' }, /needs dLegerPeers and dLegerSelfId/],
-    [{ dLegerSelfId: '' }, /needs dLegerPeers and dLegerSelfId/],
+    [{ dLegerPeers: '' }, /needs dLegerPeers/],
+    [{ dLegerSelfId: '' }, /no member or several at this machine.*set dLegerSelfId/],
     [{ dLegerSelfId: 'n5' }, /dLegerSelfId is n5, but dLegerPeers has only n0, n1/],
     [{ dLegerPeers: 'n1-localhost' }, /dLegerPeers/],
     [{ dLegerPeers: 'n1-localhost:0' }, /from 1 to 65535/],

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import { endpointOf, isLoopback, isWildcard } from '../../base/written/address.ts'
 import {
   followerIdOf,
   peerEntriesOf,
@@ -17,12 +17,15 @@ import type { Config } from './settings.ts'
 export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'brokerRole' | 'dLegerGroup'> {
   const { brokerName, dLegerGroup, dLegerPeers, dLegerSelfId } = config
   const entries = peerEntriesOf(dLegerPeers)
-  if (entries.length === 0 || dLegerSelfId === '')
+  if (entries.length === 0)
     throw badSettingError(
-      'enableDLegerCommitLog needs dLegerPeers and dLegerSelfId, for example ' +
-        'dLegerPeers=n0-host0:40911;n1-host1:40911;n2-host2:40911 and dLegerSelfId=n0',
+      'enableDLegerCommitLog needs dLegerPeers, for example dLegerPeers=n0-host0:40911;n1-host1:40911;n2-host2:40911',
     )
   checkPeerEntries(entries)
+  if (dLegerSelfId === '')
+    throw badSettingError(
+      `dLegerPeers has no member or several at this machine: ${dLegerPeers}. Correct the addresses, or set dLegerSelfId`,
+    )
   const names = entries.map(([name]) => name)
   if (!names.includes(dLegerSelfId))
     throw badSettingError(
@@ -34,6 +37,24 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
     checkRemotePeer(config, remote.join('-'))
   checkRaftSecret(config)
   return { brokerRole: 'SLAVE', brokerId: followerIdOf(dLegerSelfId), dLegerGroup: dLegerGroup || brokerName }
+}
+
+/**
+ * Finds this machine in `dLegerPeers`, so that all members can have the same settings file.
+ * @param ownHosts gives the names and addresses of this machine
+ * @returns nothing unless `dLegerSelfId` is empty and exactly one member is here
+ */
+export function ownMemberOf(config: Config, ownHosts: () => readonly string[]): Partial<Config> {
+  const { advertisedAddress, bindAddress, brokerIP1, dLegerPeers, dLegerSelfId } = config
+  if (!config.enableDLegerCommitLog || dLegerSelfId !== '') return {}
+  const hosts = brokerIP1 === '' ? ownHosts() : [brokerIP1]
+  const [own, other] = peerEntriesOf(dLegerPeers)
+    .map(([name, address]) => ({ name, host: endpointOf(address).host }))
+    .filter(({ host }) => hosts.includes(host))
+  if (!own || other) return {}
+  // Clients would otherwise get the machine's first address, which can be in another network.
+  const isHostOpen = brokerIP1 === '' && advertisedAddress === '' && isWildcard(bindAddress)
+  return { dLegerSelfId: own.name, ...(isHostOpen && { brokerIP1: own.host }) }
 }
 
 /** @throws MqError badSetting if authentication is on without `haSecret`, which encrypts a Raft group's users */

@@ -67,6 +67,12 @@ const HOST_LIST_RULE = {
   expected: 'names or addresses without ports, joined by commas',
 }
 
+const PORT_PATTERN = '([1-9]\\d{0,3}|[1-5]\\d{4}|6[0-4]\\d{3}|65[0-4]\\d\\d|655[0-2]\\d|6553[0-5])'
+const PORT_PAIRS_RULE = {
+  pattern: new RegExp(`^(${PORT_PATTERN}:${PORT_PATTERN}(,\\s*|$))*$`),
+  expected: 'pairs of ports such as 11911:10921, joined by commas',
+}
+
 /** The settings for the addresses and ports of all protocols. */
 const listenerSettingNames = protocols.flatMap(({ listener }) =>
   [
@@ -115,6 +121,11 @@ export const settings = {
     '',
     'address that slaves use to connect to this master. Empty: that of other brokers',
     ADDRESS_RULE,
+  ),
+  publishedPorts: text(
+    '',
+    'ports that clients get for the further brokers of this machine, as published:own like in Docker. Others keep their distance from the advertised ports',
+    PORT_PAIRS_RULE,
   ),
   namesrvPort: integer(9876, PORT_RANGE, 'port of the NameServer. 0: any free port'),
   namesrvDirectPort: integer(
@@ -191,7 +202,11 @@ export const settings = {
     'members of the group with their ports for each other, this one included: n0-host:40911;n1-host:40912;n2-host:40913',
     PEER_LIST_RULE,
   ),
-  dLegerSelfId: text('', 'name of this member in dLegerPeers', MEMBER_NAME_RULE),
+  dLegerSelfId: text(
+    '',
+    'name of this member in dLegerPeers. Empty: the one at brokerIP1, or else at an address or the host name of this machine',
+    MEMBER_NAME_RULE,
+  ),
   preferredLeaderId: dynamic(
     text('', 'member that is the leader whenever it can be, or several joined by ";"', MEMBER_LIST_RULE),
   ),

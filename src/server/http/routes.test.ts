@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { sourceOf } from '../../monitoring/test-kit/whole-page.ts'
 import { startHttp } from './http.ts'
+import type { HttpRouteState } from './routes.ts'
 
-async function served(t: TestContext): Promise<string> {
-  const serving = { ...sourceOf(undefined), problem: async () => undefined }
+async function served(t: TestContext, state: Partial<HttpRouteState> = {}): Promise<string> {
+  const serving = { ...sourceOf(undefined), problem: async () => undefined, ...state }
   const http = await startHttp(serving, { host: '127.0.0.1', port: 0 }, 8)
   t.after(() => http.close())
   return `http://127.0.0.1:${http.endpoint.port}`
@@ -37,5 +38,18 @@ describe('/metrics', () => {
       [response.status, await response.json()],
       [500, { statusCode: 500, error: 'Internal Server Error', message: 'broken' }],
     )
+  })
+})
+
+describe('/readyz/in-sync', () => {
+  it('waits for the other brokers of the machine, unlike /readyz', async (t) => {
+    let problem: string | undefined = 'shard 1: is behind'
+    const url = await served(t, { childCatchUpProblem: async () => problem })
+    const response = await fetch(`${url}/readyz/in-sync`)
+    assert.equal(response.status, 503)
+    assert.match(await response.text(), /shard 1: is behind/)
+    assert.equal((await fetch(`${url}/readyz`)).status, 200)
+    problem = undefined
+    assert.equal((await fetch(`${url}/readyz/in-sync`)).status, 200)
   })
 })

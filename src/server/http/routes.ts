@@ -10,13 +10,15 @@ import {
   metricsChunks,
 } from '../../monitoring/metrics-page.ts'
 import type { ScrapeResponses } from '../../monitoring/scrape-responses.ts'
-import { queueLoadingProblem, syncProblem } from '../../monitoring/sync-problem.ts'
+import { catchUpProblem } from '../../monitoring/sync-problem.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 
 /** The process state that the HTTP routes report: metrics, readiness and the dashboard. */
 export interface HttpRouteState extends MetricsSource {
   /** Returns why this broker is not ready for clients, or undefined if it is ready. */
   problem(): Promise<string | undefined>
+  /** Returns why a broker in another process of this machine has not caught up with its group. */
+  childCatchUpProblem?(): Promise<string | undefined>
   /** The dashboard's request handler. Undefined if the dashboard is turned off. */
   readonly dashboard?: ServedDashboard | undefined
 }
@@ -34,8 +36,8 @@ const BUFFERED_METRICS_LENGTH = 256 * 1024
 export const METHODS: readonly string[] = ['GET', 'HEAD']
 
 /**
- * `/healthz`: the process responds. `/readyz`: clients can use the broker. `/readyz/in-sync`: the next broker of
- * its group may be stopped, too.
+ * `/healthz`: the process responds. `/readyz`: clients can use the broker. `/readyz/in-sync`: the next machine of
+ * its broker groups may be stopped, too.
  */
 export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['/healthz', (response) => sendJson(response, 200, { status: 'ok' })],
@@ -46,8 +48,8 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
       sendReadiness(
         response,
         (await serving.problem()) ??
-          syncProblem(serving.broker?.replication?.status()) ??
-          queueLoadingProblem(serving.broker),
+          catchUpProblem(serving.broker) ??
+          (await serving.childCatchUpProblem?.()),
       ),
   ],
   ['/metrics', sendMetrics],

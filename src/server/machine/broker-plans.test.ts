@@ -105,6 +105,27 @@ describe('shardSettings', () => {
     assert.deepEqual(addressesOf({ advertisedGrpcAddress: 'b:1' }), [undefined, 'b:10933'])
   })
 
+  it('advertises the ports of publishedPorts instead', () => {
+    const config = configOf({
+      ...{ advertisedAddress: 'a:10911', kafkaListenPort: '9092', advertisedKafkaAddress: 'a:9092' },
+      publishedPorts: '11911:10921, 8181:10923,9192:9093,1:9092',
+    })
+    const addressesOf = (shard: number): string => {
+      const { advertisedAddress, advertisedGrpcAddress, advertisedKafkaAddress } = shardSettings(
+        config,
+        shard,
+      )
+      return [advertisedAddress, advertisedGrpcAddress, advertisedKafkaAddress].join()
+    }
+    assert.deepEqual([0, 1, 2].map(addressesOf), [
+      ',,a:9092',
+      'a:11911,a:8181,a:9192',
+      'a:10931,a:10933,a:9094',
+    ])
+    for (const publishedPorts of ['10921', '0:1', '65536:1', 'a:1', '1:2:3'])
+      assert.throws(() => configOf({ publishedPorts }), /pairs of ports/)
+  })
+
   it('gives each shard the ports for its slaves, or those of its master', () => {
     const ports = (flags: Readonly<Record<string, string>>): unknown[] =>
       [0, 2].map((index) => {

@@ -242,6 +242,8 @@ export class RunningMachine implements MemberRunner {
     servers.update(own?.update ?? { siblingPorts: plans[0]?.update.siblingPorts ?? ownPorts })
     const shared = {
       namesrvAddr: system.namesrvAddrs().join(';'),
+      // It can come from `dLegerPeers`, which differs for each child.
+      ...(this.#config.brokerIP1 && { brokerIP1: this.#config.brokerIP1 }),
       machineName: name,
       catalogueGroup: keeper,
       memoryBytesMax: String(this.memoryBytesPerBroker),

@@ -88,7 +88,7 @@ export function memberPortSettings(config: Config, member: MachineMember, isSpan
       ? consecutivePort(listener, config, portOffsetOf(listener, member, isSpanning))
       : portOfEachBroker(listener, config, slot),
   )
-  return {
+  const settings = {
     listenPort: shiftPort(listenPort, PORT_DISTANCE * slot),
     ...(slot > 0 &&
       advertisedAddress !== '' && { advertisedAddress: addressInSlot(advertisedAddress, slot) }),
@@ -98,6 +98,19 @@ export function memberPortSettings(config: Config, member: MachineMember, isSpan
     }),
     ...Object.fromEntries(others.flatMap((texts) => Object.entries(texts))),
   }
+  return slot === 0 ? settings : withPublishedPorts(settings, config)
+}
+
+/** Gives the advertised addresses of a broker the ports that `publishedPorts` lists for its own ones. */
+function withPublishedPorts(given: SettingTexts, { publishedPorts }: Config): SettingTexts {
+  const pairs = publishedPorts.split(/,\s*/).map((pair) => pair.split(':'))
+  const settings = { ...given }
+  for (const { addressSetting = '', portSetting } of protocols.map(({ listener }) => listener)) {
+    const [published] = pairs.find(([, own]) => own !== undefined && own === given[portSetting]) ?? []
+    const address = given[addressSetting]
+    if (published && address) settings[addressSetting] = address.replace(/\d+$/, published)
+  }
+  return settings
 }
 
 function usesRankOffset(listener: ListenerSpec): boolean {

@@ -47,6 +47,13 @@ export class Supervisor {
     return problems.length === 0 ? undefined : problems.join('; ')
   }
 
+  /** Returns why a broker has not caught up with its group on other machines. Undefined if all have. */
+  async catchUpProblem(): Promise<string | undefined> {
+    const states = await this.#queryStates()
+    const behind = states.find(({ catchUpProblem, plan }) => catchUpProblem && plan.member === undefined)
+    return behind && `${displayNameOf(behind.plan)}: ${behind.catchUpProblem}`
+  }
+
   /**
    * Starts all brokers, and waits until their ports are open.
    * @throws MqError badSetting when one fails; the others are stopped

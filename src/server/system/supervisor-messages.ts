@@ -31,6 +31,8 @@ export const READINESS_QUERY = 'usable?'
 export interface BrokerState {
   /** Why the broker is not ready for clients. Empty if it is ready. */
   readonly problem: string
+  /** Why the broker has not caught up with its group. Undefined if it has. */
+  readonly catchUpProblem?: string | undefined
   /** Whether the broker is a master, or the leader of its Raft group. */
   readonly isLeader: boolean
   /** Whether the broker is still waiting for the catalogue, or registering its topics afterwards. */
