@@ -25,15 +25,21 @@ export class ProbeMarks {
 export class ProbeDetectingConnection extends WrappedConnection implements ConnectionEvents {
   readonly #prefix: Buffer
   readonly #marks: ProbeMarks
+  readonly #isAnswered: boolean
   #events: ConnectionEvents | undefined
   /** The first bytes in hex, while they can still be the start of a probe. */
   #firstBytesHex: string | undefined = ''
 
-  /** @param prefix the bytes of a probe before its mark */
-  constructor(inner: Connection, prefix: Buffer, marks: ProbeMarks) {
+  /**
+   * @param prefix the bytes of a probe before its mark
+   * @param isAnswered whether a probe is a complete request. Otherwise it ends the connection, because `doctor` waits
+   * for a response or the end.
+   */
+  constructor(inner: Connection, prefix: Buffer, marks: ProbeMarks, { isAnswered = false } = {}) {
     super(inner)
     this.#prefix = prefix
     this.#marks = marks
+    this.#isAnswered = isAnswered
   }
 
   get isVerified(): boolean {
@@ -46,8 +52,9 @@ export class ProbeDetectingConnection extends WrappedConnection implements Conne
   }
 
   data(chunk: Buffer): void {
-    if (this.#firstBytesHex !== undefined) this.#detectProbe(chunk)
-    this.#events?.data(chunk)
+    const isProbe = this.#firstBytesHex !== undefined && this.#detectProbe(chunk)
+    if (isProbe && !this.#isAnswered) this.inner.end()
+    else this.#events?.data(chunk)
   }
 
   drained(): void {
@@ -58,12 +65,14 @@ export class ProbeDetectingConnection extends WrappedConnection implements Conne
     this.#events?.closed(error)
   }
 
-  #detectProbe(chunk: Buffer): void {
+  #detectProbe(chunk: Buffer): boolean {
     const prefix = this.#prefix.toString('hex')
     const digits = prefix.length + 2 * PROBE_ID_BYTES
     const first = this.#firstBytesHex + chunk.toString('hex', 0, digits / 2)
     const isProbe = first.startsWith(prefix.slice(0, first.length))
     this.#firstBytesHex = isProbe && first.length < digits ? first : undefined
-    if (isProbe && first.length >= digits) this.#marks.add(first.slice(prefix.length, digits))
+    if (!isProbe || first.length < digits) return false
+    this.#marks.add(first.slice(prefix.length, digits))
+    return true
   }
 }

@@ -46,7 +46,7 @@ export class GrpcService implements Service {
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeDetectingConnection(connection, GRPC_PROBE_PREFIX, this.#probeMarks)
+    return new ProbeDetectingConnection(connection, GRPC_PROBE_PREFIX, this.#probeMarks, { isAnswered: true })
   }
 
   reportedAddresses({ settings }: Broker): ReportedAddresses {

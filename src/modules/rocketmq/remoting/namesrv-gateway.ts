@@ -108,7 +108,7 @@ function withCatalogueGate(next: Guard, { guard, host, users }: NamesrvGatewayPa
       host.clock.after(0, () => connection.end())
       throw new MqError(
         'busy',
-        `${NAMESRV_WAITING_TEXT}. Start the brokers, or restart it with startWithoutCatalogue`,
+        `${NAMESRV_WAITING_TEXT}. Start all brokers of the cluster. If they run, their logs say what they wait for`,
       )
     },
   }
