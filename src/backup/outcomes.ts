@@ -118,11 +118,13 @@ export function startAdvice(stores: readonly RestoredStore[], config: RestoreOpt
   const setFileBytes = config.storeAt('').commitLogFileBytes
   const shards = new Set(stores.flatMap(({ dir }) => /^shard-\d+/.exec(dir)?.[0] ?? [])).size
   const hasGaps = stores.some(({ dir }) => Number(/^shard-(\d+)/.exec(dir)?.[1]) >= shards)
+  // A broker at the top has got its shards from the catalogue, and starts them without an option.
+  const wereAssigned = stores.some(({ dir, log }) => dir === '' && log)
   const hasReplicas = stores.some(({ dir }) => dir.includes('replica'))
   const fileBytes = stores.find(({ log }) => log?.fileBytes)?.log?.fileBytes ?? setFileBytes
   return [
     fileBytes === setFileBytes ? '' : `The broker needs mappedFileSizeCommitLog=${fileBytes}, as before.`,
-    shards > 0 ? `Start with --shards ${hasGaps ? 'auto' : shards}.` : '',
+    shards > 0 && !wereAssigned ? `Start with --shards ${hasGaps ? 'auto' : shards}.` : '',
     hasReplicas
       ? 'Start with --replicas as before. The first member has the messages, and the others copy them.'
       : '',
