@@ -15,10 +15,16 @@ const simulation = (part, words = '--from $SEED') =>
 const cluster = (name, words) =>
   suite(`cluster-${name}`, `test:faults -- cluster --seed $SEED --only ${words}`)
 
+// its images get a copy of Node.js, and that of conda-forge requires its own libraries
+const deploy = (name, words) => npm(`deploy-${name}`, `test:deploy -- --only ${words}`)
+
 export const pieces = [
   npm('packed-full', 'test:packed'),
-  // its images get a copy of Node.js, and that of conda-forge requires its own libraries
-  npm('deploy-full', 'test:deploy'),
+  deploy('full', 'schemas,chart,container,clone,compose,group,shards,users,kubernetes,helm,systemd'),
+  deploy('clusters', 'compose-cluster,helm-cluster'),
+  deploy('pages', 'pages --pages secured-server,three-machines'),
+  deploy('upgrade-compose', 'upgrade-compose'),
+  deploy('upgrade-others', 'upgrade-kubernetes,upgrade-systemd'),
   suite('browser-full', 'test:browser'),
   { ...npm('release', 'release -- --check'), hasNoTests: true },
   suite('site', 'suite -- site'),

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 
 const FILE = 'deploy/kubernetes/ternmq.yaml'
 
-const HEADER = `# A Raft group of three, each member with a NameServer, for Kubernetes 1.28 or newer (docs/operations/install.md).
+const HEADER = `# A Raft group of three with a catalogue, users and all protocols, for Kubernetes 1.28 or newer (docs/operations/install.md).
 # Set \`image\` in a copy to the one that you have built, and create the Secret first:
 #
 #     node deploy/new-secrets.mjs secrets.conf
@@ -13,7 +13,7 @@ const HEADER = `# A Raft group of three, each member with a NameServer, for Kube
 #     kubectl apply -f deploy/kubernetes/ternmq.yaml
 #
 # Clients in the cluster use the Service ternmq, with the usual port of their protocol.
-# Generated from deploy/helm/ternmq by \`node scripts/manifests.mjs\`. The chart also has TLS and external access.
+# Generated from deploy/helm/ternmq by \`node scripts/manifests.mjs\`. The chart also has TLS, backups and external access.
 `
 
 const rendered = execFileSync(

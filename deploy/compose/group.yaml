@@ -1,4 +1,4 @@
-# A Raft group of three on one machine, each member with a NameServer and all protocols (docs/operations/install.md):
+# A cluster on one machine: a Raft group of three, with a catalogue and all protocols (docs/operations/install.md):
 #
 #     docker compose -f deploy/compose/group.yaml up
 #
@@ -11,6 +11,9 @@
 #   MQ_NAMESRV_PORT_0, MQ_BROKER_PORT_0, MQ_GRPC_PORT_0, MQ_HTTP_PORT_0, MQ_KAFKA_PORT_0, MQ_AMQP_PORT_0,
 #   MQ_AMQP_MANAGEMENT_PORT_0, MQ_MQTT_PORT_0, MQ_OPENWIRE_PORT_0, MQ_STOMP_PORT_0
 #              the published ports of n0. n1 and n2 have the same variables with _1 and _2.
+#   TERNMQ_ALERT_WEBHOOK_URL    where alerts go. Default: only to the log
+#
+# group-tls.yaml, group-backup.yaml and group-second.yaml add TLS, backups, and the ports of a second broker group.
 name: ternmq-group
 
 x-container: &container
@@ -36,6 +39,10 @@ x-member: &member
 x-settings: &settings
   TERNMQ_ENABLE_DLEGER_COMMIT_LOG: "true"
   TERNMQ_DLEGER_PEERS: n0-n0:40911;n1-n1:40911;n2-n2:40911
+  # only new stores found a catalogue. Others get one by `ternmq cluster upgrade --keeper broker-a`
+  TERNMQ_CATALOGUE_GROUP: broker-a
+  # without a value: passed on if it is set
+  TERNMQ_ALERT_WEBHOOK_URL:
   # for the broker, and for the command line in its container
   NAMESRV_ADDR: n0:9876;n1:9876;n2:9876
   # clients in other containers use the NameServers n0:9877;n1:9877;n2:9877, which give them n0:10911 and so on
@@ -73,6 +80,7 @@ services:
       TERNMQ_ADVERTISED_MQTT_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_MQTT_PORT_0:-1883}
       TERNMQ_ADVERTISED_OPENWIRE_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_OPENWIRE_PORT_0:-61616}
       TERNMQ_ADVERTISED_STOMP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_STOMP_PORT_0:-61613}
+      TERNMQ_PUBLISHED_PORTS: ${MQ_SECOND_BROKER_PORT_0:-11911}:10921,${MQ_SECOND_GRPC_PORT_0:-8181}:10923,${MQ_SECOND_KAFKA_PORT_0:-9192}:9093
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_0:-9876}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_0:-10911}:10911
@@ -99,6 +107,7 @@ services:
       TERNMQ_ADVERTISED_MQTT_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_MQTT_PORT_1:-1884}
       TERNMQ_ADVERTISED_OPENWIRE_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_OPENWIRE_PORT_1:-61617}
       TERNMQ_ADVERTISED_STOMP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_STOMP_PORT_1:-61612}
+      TERNMQ_PUBLISHED_PORTS: ${MQ_SECOND_BROKER_PORT_1:-11921}:10921,${MQ_SECOND_GRPC_PORT_1:-8191}:10923,${MQ_SECOND_KAFKA_PORT_1:-9193}:9093
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_1:-9886}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_1:-10921}:10911
@@ -125,6 +134,7 @@ services:
       TERNMQ_ADVERTISED_MQTT_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_MQTT_PORT_2:-1885}
       TERNMQ_ADVERTISED_OPENWIRE_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_OPENWIRE_PORT_2:-61618}
       TERNMQ_ADVERTISED_STOMP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_STOMP_PORT_2:-61611}
+      TERNMQ_PUBLISHED_PORTS: ${MQ_SECOND_BROKER_PORT_2:-11931}:10921,${MQ_SECOND_GRPC_PORT_2:-8201}:10923,${MQ_SECOND_KAFKA_PORT_2:-9194}:9093
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_2:-9896}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_2:-10931}:10911

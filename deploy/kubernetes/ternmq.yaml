@@ -1,4 +1,4 @@
-# A Raft group of three, each member with a NameServer, for Kubernetes 1.28 or newer (docs/operations/install.md).
+# A Raft group of three with a catalogue, users and all protocols, for Kubernetes 1.28 or newer (docs/operations/install.md).
 # Set `image` in a copy to the one that you have built, and create the Secret first:
 #
 #     node deploy/new-secrets.mjs secrets.conf
@@ -6,7 +6,7 @@
 #     kubectl apply -f deploy/kubernetes/ternmq.yaml
 #
 # Clients in the cluster use the Service ternmq, with the usual port of their protocol.
-# Generated from deploy/helm/ternmq by `node scripts/manifests.mjs`. The chart also has TLS and external access.
+# Generated from deploy/helm/ternmq by `node scripts/manifests.mjs`. The chart also has TLS, backups and external access.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -108,8 +108,8 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: ternmq
-          image: "registry.example.com/ternmq:0.13.0"
           args: [start, -c, /etc/ternmq/secrets.conf]
+          image: "registry.example.com/ternmq:0.13.0"
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -132,6 +132,9 @@ spec:
               value: n0-ternmq-0.$(MEMBERS):40911;n1-ternmq-1.$(MEMBERS):40911;n2-ternmq-2.$(MEMBERS):40911
             - name: TERNMQ_DLEGER_SELF_ID
               value: n$(POD_INDEX)
+            # only new stores found a catalogue. Others get one by `ternmq cluster upgrade --keeper`
+            - name: TERNMQ_CATALOGUE_GROUP
+              value: "broker-a"
             - name: TERNMQ_AUTHENTICATION_ENABLED
               value: "true"
             - name: TERNMQ_AUTHORIZATION_ENABLED
@@ -148,6 +151,13 @@ spec:
               value: "61616"
             - name: TERNMQ_STOMP_LISTEN_PORT
               value: "61613"
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: secrets, mountPath: /etc/ternmq, readOnly: true }
           ports:
             - { name: namesrv, containerPort: 9876 }
             - { name: broker, containerPort: 10911 }
@@ -185,13 +195,6 @@ spec:
             requests:
               cpu: 500m
               memory: 512Mi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          volumeMounts:
-            - { name: data, mountPath: /data }
-            - { name: secrets, mountPath: /etc/ternmq, readOnly: true }
       volumes:
         - name: secrets
           secret:

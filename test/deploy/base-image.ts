@@ -14,7 +14,20 @@ import type { Mount } from './container.ts'
 import type { Variables } from './programs.ts'
 
 /** All programs besides Node.js and npm. Debian's slim images have these, and no curl, git or compiler. */
-const PROGRAMS = ['sh', 'env', 'cat', 'chmod', 'install', 'kill', 'ln', 'mkdir', 'mv', 'touch']
+const PROGRAMS = [
+  'sh',
+  'env',
+  'cat',
+  'chmod',
+  'date',
+  'install',
+  'kill',
+  'ln',
+  'mkdir',
+  'mv',
+  'sleep',
+  'touch',
+]
 
 export const NPM = '/usr/local/lib/node_modules/npm'
 

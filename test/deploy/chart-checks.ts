@@ -30,6 +30,12 @@ const ALL_CHANGED = {
   clusterDomain: 'example.internal',
   resources: { limits: { memory: '4Gi' } },
   storage: { size: '1Ti', className: 'fast', backupSize: '2Ti' },
+  backup: {
+    target: 's3://backups/mq',
+    everySeconds: 86_400_000,
+    keep: 3,
+    resources: { limits: { memory: '1Gi' } },
+  },
   protocols: { amqp: false, amqpManagement: false, mqtt: false, openwire: false, stomp: false },
   settings: {
     mappedFileSizeCommitLog: 1_073_741_824,
@@ -40,6 +46,7 @@ const ALL_CHANGED = {
   tls: { secretName: 'certificate', enforced: true },
   external: {
     enabled: true,
+    brokerGroups: 6,
     host: 'mq-{index}.example.org',
     annotations: { name: 'mq-{index}' },
     sourceRanges: ['10.0.0.0/8'],
@@ -55,6 +62,9 @@ const WRONG_VALUES: readonly (readonly [object, RegExp])[] = [
   [{ external: { enabled: true } }, /requires external.host/],
   [{ external: { enabled: true, host: 'mq' } }, /must contain \{index\}/],
   [{ tls: { enforced: true } }, /requires tls.secretName/],
+  [{ backup: { target: '/backups' } }, /requires storage.backupSize/],
+  [{ backup: { target: '/data' } }, /target/],
+  [{ external: { brokerGroups: 7 } }, /brokerGroups/],
   [{ settings: { authenticationEnabled: false } }, /is set by the chart/],
   [{ settings: { haSecret: 'text' } }, /is a secret/],
 ]
@@ -115,6 +125,13 @@ async function assertChanged(scene: Scene): Promise<string> {
   assert.equal(variables.get('TERNMQ_MAPPED_FILE_SIZE_COMMIT_LOG'), '1073741824')
   assert.equal(variables.get('TERNMQ_AUTO_CREATE_TOPIC_ENABLE'), 'true')
   assert.equal(variables.get('TERNMQ_BROKER_NAME'), 'a "$$(b)": c')
+  assert.equal(variables.get('TERNMQ_CATALOGUE_GROUP'), 'a "$$(b)": c')
+  assert.equal(changed.statefulSet.spec.template.spec.containers[1]?.command?.at(-1), '86400000')
+  const external = { enabled: true, type: 'NodePort', host: 'node', brokerGroups: 6 }
+  const opened = readManifests(await render(scene, 'mq', { external, settings: { catalogueGroup: 'other' } }))
+  const nodePorts = opened.external.flatMap(({ spec }) => spec.ports.map(({ nodePort }) => nodePort))
+  assert.deepEqual([...new Set(nodePorts)], nodePorts)
+  assert.equal(variablesOf(opened).get('TERNMQ_CATALOGUE_GROUP'), 'other')
   const own = variablesOf(readManifests(join(scene.packageDir, MANIFESTS)))
   const secrets = ['initAuthenticationUser', 'innerClientAuthenticationCredentials', 'haSecret']
   const names = settingNames.filter((name) => !own.has(environmentName(name)) && !secrets.includes(name))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { HUB } from '../faults/cluster/network.ts'
+import { untilStarted } from './engine.ts'
 import { type Manifests, portOf, readManifests } from './manifests.ts'
 import { Pod } from './pod.ts'
 import { run, until } from './programs.ts'
@@ -12,10 +12,10 @@ import { type Credentials, rootIn } from './traffic.ts'
 export class Cluster {
   readonly pods: Pod[] = []
   readonly claims: string[] = []
-  readonly manifests: Manifests
+  manifests: Manifests
   /** Has the keys of all Secrets. */
   readonly secretDir: string
-  readonly #scene: Scene
+  #scene: Scene
   readonly #ready = new Set<Pod>()
   #turn = 0
 
@@ -24,6 +24,12 @@ export class Cluster {
     this.#scene = scene
     this.manifests = readManifests(file)
     this.secretDir = scene.lab.newDir('secret')
+  }
+
+  /** Lets later pods use other manifests, and the image of another package. */
+  use(scene: Scene, file: string): void {
+    this.#scene = scene
+    this.manifests = readManifests(file)
   }
 
   get root(): Credentials {
@@ -73,11 +79,10 @@ export class Cluster {
 
   /** Starts a pod, with a new volume if it has none. Until `untilReady`, DNS has the address of the one before it. */
   async create(index: number): Promise<Pod> {
-    const claim = this.claims[index] ?? this.#scene.lab.newDir('claim')
-    if (this.claims[index] === undefined) mkdirSync(join(claim, 'lost+found'), 0o700)
-    this.claims[index] = claim
+    const claims = this.claims[index] ?? this.#scene.lab.newDir('claims')
+    this.claims[index] = claims
     const secrets = { [this.manifests.statefulSet.metadata.name]: this.secretDir }
-    const pod = await Pod.start(this.#scene, { manifests: this.manifests, index, claim, secrets })
+    const pod = await Pod.start(this.#scene, { manifests: this.manifests, index, claims, secrets })
     this.pods[index] = pod
     return pod
   }
@@ -97,6 +102,13 @@ export class Cluster {
     const pod = this.pod(index)
     this.#ready.delete(pod)
     await pod.delete((await this.#scene.image()).stopSignal)
+  }
+
+  async restart(index: number): Promise<void> {
+    await this.delete(index)
+    const pod = await this.create(index)
+    await untilStarted(pod.container)
+    await this.untilReady(pod)
   }
 
   pod(index: number): Pod {

@@ -22,7 +22,7 @@ import {
   variablesOf,
 } from './traffic.ts'
 
-const MEMBERS = [0, 1, 2]
+export const MEMBERS = [0, 1, 2]
 
 /** Published ports that differ from those in the containers. The test has a network of its own. */
 function portsOf(index: number, suffix: string): Variables {

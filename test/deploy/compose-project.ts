@@ -21,7 +21,8 @@ interface Service {
   readonly build?: { readonly context: string; readonly dockerfile: string }
   readonly entrypoint: Command | null
   readonly command: Command | null
-  readonly environment?: Variables
+  /** Null for a variable that is only passed on, and not set. */
+  readonly environment?: Readonly<Record<string, string | null>>
   readonly depends_on?: Readonly<Record<string, { readonly condition: string }>>
   readonly network_mode?: string
   readonly expose?: readonly string[]
@@ -31,6 +32,7 @@ interface Service {
     readonly target: number
   }[]
   readonly volumes: readonly {
+    readonly type: 'volume' | 'bind'
     readonly source: string
     readonly target: string
     readonly read_only?: boolean
@@ -46,58 +48,89 @@ const KEYS = [
   ...['pull_policy', 'restart', 'healthcheck'],
 ]
 
-/** Lets Compose check a file, and fill in its variables and anchors. */
-export function composeConfig(file: string, env: Variables = {}): Promise<Result> {
-  return resultOf([...(composeCommand() ?? []), '-f', file, 'config', '--format', 'json'], { env })
+const NO_NETWORK = { network: ['unshare', '--net'], mounts: [] }
+
+/** Lets Compose check and merge files, and fill in their variables and anchors. */
+export function composeConfig(files: string | readonly string[], env: Variables = {}): Promise<Result> {
+  const flags = [files].flat().flatMap((file) => ['-f', file])
+  return resultOf([...(composeCommand() ?? []), ...flags, 'config', '--format', 'json'], { env })
+}
+
+interface Recipe {
+  readonly image: Image
+  readonly services: Readonly<Record<string, Service>>
 }
 
 /** Runs the services of a compose file. */
 export class ComposeProject {
-  readonly services: Readonly<Record<string, Service>>
   readonly #scene: Scene
-  readonly #image: Image
+  #recipe: Recipe
+  readonly #published = new Set<string>()
+  readonly #helpers = new Map<string, Container>()
   readonly #volumes = new Map<string, string>()
   readonly #running = new Map<string, { container: Container; place: Place }>()
 
-  private constructor(scene: Scene, image: Image, services: Readonly<Record<string, Service>>) {
+  private constructor(scene: Scene, recipe: Recipe) {
     this.#scene = scene
-    this.#image = image
-    this.services = services
+    this.#recipe = recipe
   }
 
-  /** Does what `docker compose up --wait` does. */
-  static async up(scene: Scene, file: string, env: Variables): Promise<ComposeProject> {
-    const config = await composeConfig(join(scene.packageDir, 'deploy/compose', file), env)
-    const { services } = JSON.parse(stdoutOf(config, 'docker compose config'))
-    const project = new ComposeProject(scene, await scene.image(), services)
-    project.#check()
-    for (const name of project.#brokerNames) await project.#publish(name)
+  /**
+   * Does what `docker compose up --wait` does.
+   * @param files names in deploy/compose, joined by spaces
+   */
+  static async up(scene: Scene, files: string, env: Variables): Promise<ComposeProject> {
+    const project = new ComposeProject(scene, await recipeOf(scene, files, env))
     await project.start()
     return project
   }
 
+  /** Lets later starts use other files, also of another package. The volumes and the running containers stay. */
+  async use(scene: Scene, files: string, env: Variables): Promise<void> {
+    this.#recipe = await recipeOf(scene, files, env)
+  }
+
+  get services(): Recipe['services'] {
+    return this.#recipe.services
+  }
+
+  get #image(): Image {
+    return this.#recipe.image
+  }
+
+  /** The folder of a volume. */
+  volume(name: string): string {
+    return this.#volumes.get(name) ?? assert.fail(`there is no volume ${name}`)
+  }
+
   /** The file that the service `secrets` has written. */
   get secretsFile(): string {
-    return join(this.#volumes.get('secrets') ?? assert.fail('there is no volume secrets'), 'secrets.conf')
+    return join(this.volume('secrets'), 'secrets.conf')
   }
 
   container(name: string): Container {
-    return this.#running.get(name)?.container ?? assert.fail(`${name} does not run`)
+    return (
+      this.#running.get(name)?.container ?? this.#helpers.get(name) ?? assert.fail(`${name} does not run`)
+    )
   }
 
   /** Starts the services that do not run, each with a new address, and waits until all are healthy. */
   async start(): Promise<void> {
     for (const name of this.#preparingNames) {
       assert.equal(this.#service(name).network_mode, 'none')
-      const container = this.#run(name, { network: ['unshare', '--net'], mounts: [] })
+      const container = this.#run(name, NO_NETWORK)
       assert.equal(await container.ended, 0, container.log)
     }
     for (const name of this.#brokerNames.filter((each) => !this.#running.has(each))) {
+      await this.#publish(name)
       const place = await this.#scene.site.add([`container-of-${name}`])
       this.#scene.site.name(name, place.address)
       this.#running.set(name, { container: this.#run(name, place), place })
     }
     for (const { container } of this.#running.values()) await untilHealthy(this.#image, container)
+    for (const [name, { network_mode: mode }] of Object.entries(this.services))
+      if (mode === 'none' && !this.#preparingNames.includes(name) && !this.#helpers.has(name))
+        this.#helpers.set(name, this.#run(name, NO_NETWORK))
   }
 
   async kill(name: string): Promise<void> {
@@ -106,13 +139,13 @@ export class ComposeProject {
   }
 
   /** Does what `docker compose stop` does. */
-  async stop(): Promise<void> {
+  async stop(names: readonly string[] = [...this.#running.keys()]): Promise<void> {
     const stop = async (name: string): Promise<void> => {
       const [, seconds] = /^(\d+)s$/.exec(this.#service(name).stop_grace_period ?? '10s') ?? assert.fail(name)
       await this.container(name).stop(this.#image.stopSignal, Number(seconds) * 1000)
       await this.#remove(name)
     }
-    await Promise.all([...this.#running.keys()].map(stop))
+    await Promise.all(names.map(stop))
   }
 
   /** The services that must have ended before others start. */
@@ -123,21 +156,11 @@ export class ComposeProject {
   }
 
   get #brokerNames(): string[] {
-    return Object.keys(this.services).filter((name) => !this.#preparingNames.includes(name))
+    return Object.keys(this.services).filter((name) => this.#service(name).network_mode !== 'none')
   }
 
   #service(name: string): Service {
     return this.services[name] ?? assert.fail(`there is no service ${name}`)
-  }
-
-  #check(): void {
-    const built = Object.values(this.services).find(({ build }) => build)
-    assert.deepEqual(built?.build, { context: this.#scene.packageDir, dockerfile: DOCKERFILE })
-    for (const [name, service] of Object.entries(this.services)) {
-      assertKnownKeys(service, KEYS, `the service ${name}`)
-      assert.equal(service.image, built?.image)
-      assert.equal(service.read_only, true, `read_only of ${name}`)
-    }
   }
 
   async #publish(name: string): Promise<void> {
@@ -145,6 +168,8 @@ export class ComposeProject {
     const declared = [...this.#image.ports, ...expose.map(Number)]
     for (const { host_ip: host = '0.0.0.0', published, target } of ports) {
       assert.ok(declared.includes(target), `the container has no port ${target}`)
+      if (this.#published.has(published)) continue
+      this.#published.add(published)
       await this.#scene.site.forward({ host, port: Number(published) }, () => {
         const place = this.#running.get(name)?.place
         return place && { host: place.address, port: target }
@@ -154,8 +179,12 @@ export class ComposeProject {
 
   #run(name: string, { mounts, network }: Pick<Place, 'mounts' | 'network'>): Container {
     const { lab } = this.#scene
-    const { command, entrypoint, environment: env = {}, volumes } = this.#service(name)
-    const own = volumes.map(({ read_only: isReadOnly = false, source: volume, target }) => {
+    const { command, entrypoint, environment = {}, volumes } = this.#service(name)
+    const env = Object.fromEntries(
+      Object.entries(environment).flatMap(([key, value]) => (value === null ? [] : [[key, value]])),
+    )
+    const own = volumes.map(({ read_only: isReadOnly = false, source: volume, target, type }) => {
+      if (type === 'bind') return { source: volume, target, isReadOnly }
       const source = this.#volumes.get(volume) ?? newVolume(lab, this.#image, target)
       this.#volumes.set(volume, source)
       return { source, target, isReadOnly }
@@ -172,4 +201,18 @@ export class ComposeProject {
     this.#scene.site.name(name, undefined)
     await place?.remove()
   }
+}
+
+async function recipeOf({ image, packageDir }: Scene, files: string, env: Variables): Promise<Recipe> {
+  const paths = files.split(' ').map((file) => join(packageDir, 'deploy/compose', file))
+  const config = stdoutOf(await composeConfig(paths, env), 'docker compose config')
+  const { services }: Pick<Recipe, 'services'> = JSON.parse(config)
+  const built = Object.values(services).find(({ build }) => build)
+  assert.deepEqual(built?.build, { context: packageDir, dockerfile: DOCKERFILE })
+  for (const [name, service] of Object.entries(services)) {
+    assertKnownKeys(service, KEYS, `the service ${name}`)
+    assert.equal(service.image, built?.image)
+    assert.equal(service.read_only, true, `read_only of ${name}`)
+  }
+  return { image: await image(), services }
 }

@@ -143,8 +143,10 @@ function scriptOf({ hostName, isReadOnly, mounts, root }: ContainerOptions): str
   return [
     // this /proc is still that of the test
     'read id rest < /proc/self/stat',
-    bind(root, root, isReadOnly),
+    bind(root, root, false),
     ...all.map((each) => bind(each.source, join(root, each.target), each.isReadOnly)),
+    // last, because a mount from inside of the root would be read-only too
+    ...(isReadOnly ? [`mount -o remount,bind,ro ${quoted(root)}`] : []),
     `mount -t proc proc ${quoted(join(root, 'proc'))}`,
     `hostname ${quoted(hostName)}`,
     'echo $id >&3',

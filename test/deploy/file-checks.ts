@@ -51,6 +51,13 @@ export async function checkSchemas({ isShort, lab, packageDir }: Scene): Promise
         { right: '"secrets:/data"', wrong: '"secret:/data"', error: /undefined volume/ },
       ],
     })
+  await lab.check('the additions to group.yaml pass docker compose config', async () => {
+    const names = ['group', 'group-tls', 'group-backup', 'group-second']
+    const files = names.map((name) => join(packageDir, `deploy/compose/${name}.yaml`))
+    stdoutOf(await composeConfig(files, { MQ_TLS: '/tls' }), 'docker compose config')
+    assert.match((await composeConfig(files)).output, /MQ_TLS.*folder of the certificate/)
+    return names.join(', ')
+  })
   const mistakes = [
     { right: 'publishNotReadyAddresses', wrong: 'publishNotReady', error: /publishNotReady/ },
     { right: 'readOnlyRootFilesystem', wrong: 'readOnlyRoot', error: /readOnlyRoot/ },

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
-import { copyFileSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { render } from './chart.ts'
 import { Cluster } from './cluster.ts'
-import { untilStarted } from './engine.ts'
 import { MANIFESTS } from './manifests.ts'
 import { stdoutOf, until } from './programs.ts'
 import { addressesAt, checkProtocols } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
 import {
   type Access,
+  addGroup,
   assertNeedsUser,
   createTopic,
   sendByGrpc,
@@ -40,39 +40,50 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
   await lab.check('serves only users', async () => {
     await checkDoctor(cluster, access)
     await assertNeedsUser(() => ternmq({ namesrv: access.namesrv }, ['topic', 'list']))
-    await createTopic(access)
     return 'doctor passes as root, in a pod and through the service'
+  })
+  await lab.check('gets a second broker group', async () => {
+    await addGroup((words) => ternmq(access, words))
+    await createTopic(access)
+    await checkDoctor(cluster, access, 6)
+    return 'doctor passes with 6 brokers'
   })
   await lab.check('loses nothing in a rolling restart', async () => {
     const traffic = new Traffic(lab, access)
     for (const index of [...cluster.pods.keys()].reverse()) {
       await traffic.continues()
-      await restart(cluster, index)
+      await cluster.restart(index)
     }
     const figures = await traffic.verify()
-    if (!scene.isShort) await checkDoctor(cluster, access)
+    if (!scene.isShort) await checkDoctor(cluster, access, 6)
     const addresses = cluster.pods.map(({ place }) => `${place.address}:8081`)
     await sendByGrpc({ host, port: 8081 }, access.user, addresses)
     for (const claim of cluster.claims)
-      assert.equal(statSync(join(claim, 'store/auth/secret.key')).mode & 0o777, 0o600, 'mode of secret.key')
+      assert.equal(
+        statSync(join(claim, 'data/store/auth/secret.key')).mode & 0o777,
+        0o600,
+        'mode of secret.key',
+      )
     return `${figures}; gRPC has the new addresses; fsGroup has left the files private`
   })
   await checkProtocols(scene, {
     ...{ where: 'in the cluster', addresses: addressesAt(host), user: access.user },
-    kafkaBrokers: cluster.pods.map(({ dnsName }) => `${dnsName}:9092`),
+    kafkaBrokers: cluster.pods.flatMap(({ dnsName }) => [`${dnsName}:9092`, `${dnsName}:9093`]),
   })
   if (scene.isShort) return
   await lab.check('replaces a volume, and the next pod may stop when that one is ready', async () => {
     const traffic = new Traffic(lab, access)
     await traffic.continues()
     delete cluster.claims[1]
-    await restart(cluster, 1)
+    await cluster.restart(1)
+    const members = stdoutOf(await ternmq(access, ['broker', 'replication']), 'broker replication')
+    assert.equal(members.match(/\b(LEADER|FOLLOWER)\b/g)?.length, 6, members)
     await cluster.delete(0)
     return traffic.verify()
   })
 }
 
-/** Releases of the chart with external access, and with TLS. */
+/** Releases of the chart with external access. */
 export async function checkReleases(scene: Scene): Promise<void> {
   const nodePorts = {
     namesrv: 30_176,
@@ -123,44 +134,10 @@ export async function checkReleases(scene: Scene): Promise<void> {
     )
     await scene.lab.cleanUp()
   }
-  if (!scene.isShort) await scene.lab.check('enforces TLS', () => assertTls(scene))
 }
 
-async function assertTls(scene: Scene): Promise<string> {
-  const cluster = new Cluster(scene, await render(scene, 'mq', { tls: { secretName: 'mq', enforced: true } }))
-  const folder = join(scene.lab.newDir('certificate'), 'tls')
-  const hosts = [0, 1, 2].map((index) => `mq-${index}.mq-members.shop.svc.cluster.local`)
-  stdoutOf(
-    await ternmq({ namesrv: 'mq:9876' }, ['tls', 'create', folder, '--host', hosts.join()]),
-    'tls create',
-  )
-  for (const [key, file] of Object.entries({
-    'tls.crt': 'server.pem',
-    'tls.key': 'server.key',
-    'ca.crt': 'ca.pem',
-  }))
-    copyFileSync(join(folder, file), join(cluster.secretDir, key))
-  await cluster.apply()
-  await cluster.untilReady(...cluster.pods)
-  const doctor = ['ternmq', 'doctor', '--expect', '3']
-  await untilSuccess(
-    () => cluster.pod(0).container.exec(doctor, variablesOf(cluster.root)),
-    'doctor in a pod',
-  )
-  const plain = await ternmq({ namesrv: 'mq:9876', user: cluster.root }, ['topic', 'list'])
-  assert.equal(plain.status, 1, plain.output)
-  return 'doctor passes in a pod, and a plain client fails'
-}
-
-async function restart(cluster: Cluster, index: number): Promise<void> {
-  await cluster.delete(index)
-  const pod = await cluster.create(index)
-  await untilStarted(pod.container)
-  await cluster.untilReady(pod)
-}
-
-async function checkDoctor(cluster: Cluster, access: Access): Promise<void> {
-  await untilSuccess(() => ternmq(access, ['doctor', '--expect', '3']), 'doctor')
+async function checkDoctor(cluster: Cluster, access: Access, brokers = 3): Promise<void> {
+  await untilSuccess(() => ternmq(access, ['doctor', '--expect', String(brokers)]), 'doctor')
   await untilSuccess(
     () => cluster.pod(0).container.exec(['ternmq', 'doctor'], variablesOf(access.user)),
     'doctor in a pod',

@@ -18,6 +18,7 @@ export interface Probe {
 }
 
 export interface ContainerSpec {
+  readonly command?: readonly string[]
   readonly args: readonly string[]
   readonly env: readonly {
     readonly name: string
@@ -37,7 +38,7 @@ export interface ContainerSpec {
 }
 
 export interface PodSpec {
-  readonly containers: readonly [ContainerSpec]
+  readonly containers: readonly [ContainerSpec, ...ContainerSpec[]]
   readonly terminationGracePeriodSeconds: number
   readonly enableServiceLinks?: boolean
   readonly securityContext: {
@@ -48,7 +49,8 @@ export interface PodSpec {
   }
   readonly volumes: readonly {
     readonly name: string
-    readonly secret: {
+    /** Without it, the volume is an empty folder. */
+    readonly secret?: {
       readonly secretName: string
       readonly defaultMode?: number
       readonly items: readonly { readonly key: string; readonly path: string }[]

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { chmodSync, chownSync, copyFileSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, copyFileSync, mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Container, Mount } from './container.ts'
+import type { Container } from './container.ts'
 import { runImage } from './engine.ts'
 import { type ContainerSpec, type Manifests, type PodSpec, type Probe, portOf } from './manifests.ts'
-import { assertKnownKeys, run, type Variables } from './programs.ts'
+import { assertKnownKeys, run, until, type Variables } from './programs.ts'
 import type { Scene } from './scene.ts'
 import type { Place } from './site.ts'
 
@@ -12,6 +12,7 @@ const NAMESPACE = 'shop'
 
 const CONTAINER_KEYS = [
   ...[
+    'command',
     'args',
     'env',
     'ports',
@@ -28,8 +29,8 @@ const CONTAINER_KEYS = [
 export interface PodOptions {
   readonly manifests: Manifests
   readonly index: number
-  /** Folder of its volume claim. */
-  readonly claim: string
+  /** Has a folder for each of its volume claims. */
+  readonly claims: string
   /** Folders of the secrets by name, with a file for each key. */
   readonly secrets: Readonly<Record<string, string>>
 }
@@ -39,12 +40,20 @@ export class Pod {
   /** Its name in DNS. */
   readonly dnsName: string
   readonly container: Container
+  /** The containers besides the broker. */
+  readonly others: readonly Container[]
   readonly place: Place
   readonly #spec: PodSpec
 
-  private constructor(parts: { dnsName: string; container: Container; place: Place; spec: PodSpec }) {
+  private constructor(parts: {
+    dnsName: string
+    containers: readonly Container[]
+    place: Place
+    spec: PodSpec
+  }) {
     this.dnsName = parts.dnsName
-    this.container = parts.container
+    this.container = parts.containers[0] ?? assert.fail('the pod has no container')
+    this.others = parts.containers.slice(1)
     this.place = parts.place
     this.#spec = parts.spec
   }
@@ -52,27 +61,35 @@ export class Pod {
   static async start(scene: Scene, options: PodOptions): Promise<Pod> {
     const { metadata, spec: set } = options.manifests.statefulSet
     const { spec } = set.template
-    const [own] = spec.containers
-    assertKnownKeys(own, CONTAINER_KEYS, 'the container')
-    assert.equal(own.securityContext.readOnlyRootFilesystem, true)
     assert.equal(spec.enableServiceLinks, false, 'the pod would get variables that begin with TERNMQ_')
     const hostName = `${metadata.name}-${options.index}`
     const dnsName = `${hostName}.${set.serviceName}.${NAMESPACE}.svc.cluster.local`
     const place = await scene.site.add([dnsName, hostName])
-    const env = environmentOf(own, {
+    const fields = {
       'metadata.name': hostName,
       'metadata.namespace': NAMESPACE,
       "metadata.labels['apps.kubernetes.io/pod-index']": String(options.index),
-    })
+    }
     const { fsGroup, runAsGroup, runAsUser } = spec.securityContext
-    const container = runImage(scene.lab, await scene.image(), {
-      ...{ hostName, network: place.network, user: { uid: runAsUser, gids: [runAsGroup, fsGroup] } },
-      // a leader that stops would wait for its clients for up to 31 s
-      env: scene.isShort ? { ...env, TERNMQ_RAFT_LINGER_MS: '1000' } : env,
-      mounts: [...place.mounts, ...(await mountsOf(scene, options))],
-      command: own.args.map((word) => expanded(word, env)),
+    const [image, sources] = [await scene.image(), await volumesOf(scene, options)]
+    const containers = spec.containers.map((own) => {
+      assertKnownKeys(own, CONTAINER_KEYS, 'the container')
+      assert.equal(own.securityContext.readOnlyRootFilesystem, true)
+      const env = environmentOf(own, fields)
+      const mounts = own.volumeMounts.map(({ mountPath: target, name, readOnly: isReadOnly = false }) => ({
+        ...{ target, isReadOnly },
+        source: sources.get(name) ?? assert.fail(`there is no volume ${name}`),
+      }))
+      return runImage(scene.lab, image, {
+        ...{ hostName, network: place.network, user: { uid: runAsUser, gids: [runAsGroup, fsGroup] } },
+        // a leader that stops would wait for its clients for up to 31 s
+        env: scene.isShort ? { ...env, TERNMQ_RAFT_LINGER_MS: '1000' } : env,
+        mounts: [...place.mounts, ...mounts],
+        entrypoint: own.command,
+        command: own.args.map((word) => expanded(word, env)),
+      })
     })
-    return new Pod({ dnsName, container, place, spec })
+    return new Pod({ dnsName, containers, place, spec })
   }
 
   /** Runs a probe once. */
@@ -91,7 +108,9 @@ export class Pod {
   }
 
   async delete(signal: NodeJS.Signals): Promise<void> {
+    for (const other of this.others) await other.signal(signal)
     await this.container.stop(signal, this.#spec.terminationGracePeriodSeconds * 1000)
+    for (const other of this.others) await until(() => other.hasEnded, 'the end of all containers')
     await this.place.remove()
   }
 }
@@ -110,14 +129,25 @@ function expanded(text: string, variables: Variables): string {
   return text.replace(/\$\((\w+)\)/g, (reference, name: string) => variables[name] ?? reference)
 }
 
-async function mountsOf({ lab }: Scene, { claim, manifests, secrets }: PodOptions): Promise<Mount[]> {
+/** @returns the folder of each volume */
+async function volumesOf(
+  { lab }: Scene,
+  { claims, manifests, secrets }: PodOptions,
+): Promise<Map<string, string>> {
   const { template, volumeClaimTemplates } = manifests.statefulSet.spec
-  const { containers, securityContext, volumes } = template.spec
-  const sources = new Map(volumeClaimTemplates.map(({ metadata }) => [metadata.name, claim]))
-  await giveToGroup(claim, securityContext)
+  const { securityContext, volumes } = template.spec
+  const sources = new Map(volumeClaimTemplates.map(({ metadata: { name } }) => [name, join(claims, name)]))
+  for (const claim of sources.values()) {
+    mkdirSync(join(claim, 'lost+found'), { recursive: true, mode: 0o700 })
+    await giveToGroup(claim, securityContext)
+  }
   for (const { name, secret } of volumes) {
     const folder = lab.newDir(name)
     sources.set(name, folder)
+    if (!secret) {
+      await giveToGroup(folder, securityContext)
+      continue
+    }
     for (const { key, path } of secret.items) {
       copyFileSync(
         join(secrets[secret.secretName] ?? assert.fail(secret.secretName), key),
@@ -127,10 +157,7 @@ async function mountsOf({ lab }: Scene, { claim, manifests, secrets }: PodOption
       chmodSync(join(folder, path), (secret.defaultMode ?? 0o644) | 0o440)
     }
   }
-  return containers[0].volumeMounts.map(({ mountPath: target, name, readOnly: isReadOnly = false }) => ({
-    ...{ target, isReadOnly },
-    source: sources.get(name) ?? assert.fail(`there is no volume ${name}`),
-  }))
+  return sources
 }
 
 /** What fsGroup does to a volume before each start. */

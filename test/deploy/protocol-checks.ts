@@ -45,21 +45,38 @@ export async function checkProtocols({ isShort, lab, site }: Scene, ...visits: V
   site.name(hostname(), HUB.host)
   for (const [index, { network = [], where, ...plan }] of visits.entries())
     await lab.check(`serves each protocol ${where}`, async () => {
-      const { addresses, user } = plan
+      const { addresses, ca, user } = plan
       const create = ['topic', 'create', CLIENTS_TOPIC, '--queues', '1']
       if (index === 0)
         await untilSuccess(
-          () => ternmq({ namesrv: addresses.namesrv, user }, create, network),
+          () => ternmq({ namesrv: addresses.namesrv, ca, user }, create, network),
           'topic create',
         )
-      await run([...network, process.execPath, MAIN, JSON.stringify(plan)])
+      await run([...network, process.execPath, MAIN, JSON.stringify(plan)], {
+        env: ca ? { NODE_EXTRA_CA_CERTS: ca } : {},
+      })
       if (!isShort) await runJava(plan, network, lab.newDir('java'))
-      return `Kafka at ${plan.kafkaBrokers.join(' ')}${user ? '; none without a user' : ''}`
+      return `Kafka at ${plan.kafkaBrokers.join(' ')}${ca ? '; with TLS' : ''}${user ? '; none without a user' : ''}`
     })
 }
 
-async function runJava({ addresses, user }: Plan, network: Command, home: string): Promise<void> {
+async function runJava({ addresses, ca, user }: Plan, network: Command, home: string): Promise<void> {
   const java = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', `-Duser.home=${home}`]
+  if (ca) {
+    const [store, password] = [join(home, 'trusted.p12'), 'not secret']
+    await run([
+      'keytool',
+      '-importcert',
+      '-noprompt',
+      '-file',
+      ca,
+      '-keystore',
+      store,
+      '-storepass',
+      password,
+    ])
+    java.push(`-Djavax.net.ssl.trustStore=${store}`, `-Djavax.net.ssl.trustStorePassword=${password}`)
+  }
   const program = ['-cp', await javaClientJars(), 'test/deploy/clients/JavaClients.java']
   const args = [
     addresses.openwire,

@@ -10,7 +10,9 @@ import { Lab } from '../faults/lab.ts'
 import { missingOf } from '../faults/tool.ts'
 import { runInNamespaces } from '../harness/namespaces.ts'
 import { exitAfterReport, print, type Report, runSuite } from '../harness/report.ts'
+import { install, V0_12 } from '../upgrade/releases.ts'
 import { checkChart } from './chart-checks.ts'
+import { checkComposeCluster, checkHelmCluster } from './cluster-checks.ts'
 import { checkGroup, checkOneBroker, checkShards, checkWithUsers } from './compose-checks.ts'
 import { checkClone, checkContainer } from './container-checks.ts'
 import { checkSchemas } from './file-checks.ts'
@@ -22,6 +24,7 @@ import { javaClientJars } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
 import { Site } from './site.ts'
 import { checkSystemd } from './systemd-checks.ts'
+import { checkComposeUpgrade, checkKubernetesUpgrade, checkSystemdUpgrade } from './upgrade-checks.ts'
 
 /** Programs that some parts require: whether each is there, and how to get it. */
 const tools = {
@@ -67,8 +70,38 @@ const parts: readonly Part[] = [
   { name: 'shards', about: 'shards.yaml', needs: ['compose'], check: checkShards },
   { name: 'users', about: 'the compose files for other machines', needs: ['compose'], check: checkWithUsers },
   { name: 'kubernetes', about: 'three pods, with a rolling restart', needs: [], check: checkKubernetes },
-  { name: 'helm', about: 'the chart with external access and TLS', needs: ['helm'], check: checkReleases },
+  { name: 'helm', about: 'the chart with external access', needs: ['helm'], check: checkReleases },
   { name: 'systemd', about: 'the unit', needs: ['systemd'], check: checkSystemd },
+  {
+    name: 'compose-cluster',
+    about: 'group.yaml with all additions',
+    needs: ['compose'],
+    check: checkComposeCluster,
+  },
+  {
+    name: 'helm-cluster',
+    about: 'the chart with TLS, backups and two broker groups',
+    needs: ['helm'],
+    check: checkHelmCluster,
+  },
+  {
+    name: 'upgrade-compose',
+    about: 'volumes of the previous release',
+    needs: ['compose'],
+    check: checkComposeUpgrade,
+  },
+  {
+    name: 'upgrade-kubernetes',
+    about: 'claims of the previous release',
+    needs: ['helm'],
+    check: checkKubernetesUpgrade,
+  },
+  {
+    name: 'upgrade-systemd',
+    about: 'a server of the previous release',
+    needs: ['systemd'],
+    check: checkSystemdUpgrade,
+  },
   {
     name: 'pages',
     about: 'the commands of README.md and docs/start',
@@ -77,13 +110,24 @@ const parts: readonly Part[] = [
   },
 ]
 
+const NOT_SHORT = [
+  'clone',
+  'shards',
+  'compose-cluster',
+  'helm-cluster',
+  'upgrade-compose',
+  'upgrade-kubernetes',
+  'upgrade-systemd',
+  'pages',
+]
+
 const help = `npm run test:deploy -- [options]
-  --short       without clone, shards, pages and the clients for Java, and with fewer cases
+  --short       with fewer cases, and without the clients for Java and the parts ${NOT_SHORT.join(', ')}
   --only a,b    run only these parts
   --pages a,b   run only these pages, such as README,first-start
   --keep        keep images, stores and logs also if all checks pass
 
-${parts.map(({ about, name }) => `  ${name.padEnd(12)}${about}`).join('\n')}
+${parts.map(({ about, name }) => `  ${name.padEnd(20)}${about}`).join('\n')}
 
 Requires Linux, root, util-linux, iproute2, git, the npm registry, and:
 ${Object.values(tools)
@@ -102,7 +146,7 @@ const { values } = parseArgs({
   },
 })
 const known = parts.map(({ name }) => name)
-const usual = known.filter((name) => !values.short || !['clone', 'shards', 'pages'].includes(name))
+const usual = known.filter((name) => !values.short || !NOT_SHORT.includes(name))
 const names = values.only?.split(',') ?? (values.pages ? ['pages'] : usual)
 const unknown = names.find((name) => !known.includes(name))
 const chosen = parts.filter(({ name }) => names.includes(name))
@@ -123,6 +167,7 @@ async function enter(): Promise<void> {
   if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
   if (!values.short && (names.includes('compose') || names.includes('group'))) await buildJavaClient()
   if (!values.short) await javaClientJars()
+  if (names.some((name) => name.startsWith('upgrade'))) install(V0_12)
   // see WITH_REGISTRY
   process.exitCode = await runInNamespaces(import.meta.url, {
     descriptors: [openSync('/proc/self/ns/net', 'r')],
@@ -143,7 +188,7 @@ async function runParts(report: Report): Promise<void> {
   process.umask(0o022)
   const lab = new Lab({ cycles: undefined, isKept: true, report })
   print(`images, stores and logs: ${lab.dir}`)
-  const scene = await sceneOf(lab)
+  const scene = await sceneOf(lab, new Site(lab), process.cwd())
   for (const { check, name } of chosen) {
     await lab.run(name, () => check(scene))
     await lab.cleanUp()
@@ -152,17 +197,26 @@ async function runParts(report: Report): Promise<void> {
   if (!report.hasFailed && !values.keep) rmSync(lab.dir, { recursive: true, force: true })
 }
 
-async function sceneOf(lab: Lab): Promise<Scene> {
-  const name = await run(['npm', 'pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir])
-  const tarball = join(lab.dir, name.trim())
-  await run(['tar', '-xzf', tarball, '-C', lab.dir])
-  const packageDir = realpathSync(join(lab.dir, 'package'))
+/** @param project a built clone */
+async function sceneOf(lab: Lab, site: Site, project: string): Promise<Scene> {
+  const folder = lab.newDir('packed')
+  const name = await run(['npm', 'pack', '--ignore-scripts', '--silent', '--pack-destination', folder], {
+    cwd: project,
+  })
+  const tarball = join(folder, name.trim())
+  await run(['tar', '-xzf', tarball, '-C', folder])
+  const packageDir = realpathSync(join(folder, 'package'))
   let image: Promise<Image> | undefined
+  let previous: Promise<Scene> | undefined
   return {
-    ...{ lab, tarball, packageDir, site: new Site(lab), isShort: values.short },
+    ...{ lab, tarball, packageDir, site, isShort: values.short },
     image: () => {
       image ??= new ImageBuild(lab, packageDir).run()
       return image
+    },
+    previous: () => {
+      previous ??= sceneOf(lab, site, V0_12.dir)
+      return previous
     },
   }
 }

@@ -13,4 +13,6 @@ export interface Scene {
   readonly packageDir: string
   /** The image from `packageDir`, built at the first call. */
   image(): Promise<Image>
+  /** The same with the package of the previous release. */
+  previous(): Promise<Scene>
 }

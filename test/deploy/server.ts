@@ -8,7 +8,7 @@ import { messageOf } from '#ternmq/base/errors.ts'
 import { BASE_PATH, makeBaseImage, NPM, registryAccess } from './base-image.ts'
 import { type CloneState, makeClone, type WorkFolder } from './clone.ts'
 import { Container, type Mount } from './container.ts'
-import { type Command, run, until, WITH_REGISTRY } from './programs.ts'
+import { type Command, run, stdoutOf, until, WITH_REGISTRY } from './programs.ts'
 import type { Scene } from './scene.ts'
 import type { Place } from './site.ts'
 import { Systemd } from './systemd.ts'
@@ -114,6 +114,11 @@ export class Server {
     await until(() => server.init.hasEnded || server.init.log.includes('booted'), `the start of ${name}`)
     server.init.assertRunning()
     return server
+  }
+
+  /** Runs commands as root, in its home folder. @returns their output */
+  async run(...lines: string[]): Promise<string> {
+    return stdoutOf(await this.init.exec(['bash', '-ec', lines.join('\n')]), lines[0] ?? '')
   }
 
   async #serveStandIns(): Promise<void> {

@@ -13,12 +13,6 @@ import { type Command, run } from './programs.ts'
 /** A hosts file is rewritten in place with this size, so that no reader finds it empty. */
 const HOSTS_BYTES = 4096
 
-/** Runs a command without the names of a `Site`. */
-export const WITH_NAMES_OF_MACHINE: Command = [
-  ...['unshare', '--mount', 'sh', '-c'],
-  ...['umount /etc/hosts /etc/resolv.conf && exec "$@"', 'sh'],
-]
-
 /** The network of a container. */
 export interface Place {
   readonly address: string

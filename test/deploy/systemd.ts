@@ -57,6 +57,7 @@ export class Systemd {
     }
     const writable = [...states, ...setting('ReadWritePaths', '').split(' ').filter(Boolean)]
     const isReadOnly = setting('ProtectSystem') === 'strict'
+    const env = Object.fromEntries((setting('Environment', '').match(/\S+/g) ?? []).map(pairOf))
     const tmp = this.#lab.newDir('private-tmp')
     chmodSync(tmp, 0o1777)
     const service = new Container(this.#lab, {
@@ -67,8 +68,10 @@ export class Systemd {
         { source: tmp, target: '/tmp', isReadOnly: false },
         { source: this.#lab.newDir('no-home'), target: '/root', isReadOnly: true },
       ],
-      env: environmentOf({ root, user: setting('User'), env: { PATH: BASE_PATH } }),
-      command: setting('ExecStart').split(' '),
+      env: environmentOf({ root, user: setting('User'), env: { PATH: BASE_PATH, ...env } }),
+      command: setting('ExecStart')
+        .split(' ')
+        .map((word) => word.replace(/\$\{(\w+)\}/g, (_, name) => env[name] ?? '')),
     })
     this.#services.set(name, service)
     if (setting('Type') === 'oneshot') assert.equal(await service.ended, 0, service.log)

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -30,6 +31,19 @@ export interface Credentials {
 export interface Access {
   readonly namesrv: string
   readonly user?: Credentials | undefined
+  /** The file of the trusted certificates. Default: no TLS. */
+  readonly ca?: string | undefined
+}
+
+/** The options of `ternmq/client`. */
+export function clientOptionsOf({ ca, namesrv, user }: Access): Parameters<typeof connect>[0] {
+  return { namesrv, ...user, ...(ca && { tls: { ca: readFileSync(ca, 'utf8') } }) }
+}
+
+/** A network whose connections use TLS, if there is a file of trusted certificates. */
+export function netTrusting(ca: string | undefined): RealNet {
+  const client = ca && { verifiesServer: true, credentials: { trusted: readFileSync(ca, 'utf8') } }
+  return new RealNet(new FaultLog(), client ? { client } : {})
 }
 
 /** The super user in a file of deploy/new-secrets.mjs. */
@@ -45,16 +59,25 @@ export function variablesOf(user: Credentials | undefined): Variables {
 
 /** Runs the command line outside of the containers. */
 export function ternmq(
-  { namesrv, user }: Access,
+  { ca, namesrv, user }: Access,
   words: readonly string[],
   prefix: readonly string[] = [],
 ): Promise<Result> {
   const program = [process.execPath, join(process.cwd(), 'dist/program/main.js')]
-  return resultOf([...prefix, ...program, '-n', namesrv, ...words], { env: variablesOf(user) })
+  return resultOf([...prefix, ...program, '-n', namesrv, ...words], {
+    env: { ...variablesOf(user), ...(ca && { TERNMQ_TLS: ca }) },
+  })
 }
 
 export async function createTopic(access: Access, topic = TOPIC): Promise<void> {
   await untilSuccess(() => ternmq(access, ['topic', 'create', topic, '--queues', '4']), 'topic create')
+}
+
+/** Runs `cluster add-group` once, after the catalogue has got all three machines. */
+export async function addGroup(command: (words: readonly string[]) => Promise<Result>): Promise<void> {
+  const words = ['cluster', 'add-group', 'broker-b']
+  await untilSuccess(() => command([...words, '--dry-run']), 'the plan of add-group')
+  stdoutOf(await command([...words, '--wait']), 'add-group')
 }
 
 /** Repeats a command until it succeeds: members need a second to register with a NameServer that has started. */
@@ -111,8 +134,9 @@ export async function withGrpc<T>(
   at: Endpoint,
   user: Credentials | undefined,
   work: (client: TestGrpcClient) => Promise<T>,
+  ca?: string,
 ): Promise<T> {
-  const connection = await new RealNet(new FaultLog()).connect(at, PATIENCE_MS)
+  const connection = await netTrusting(ca).connect(at, PATIENCE_MS)
   const client = new TestGrpcClient(connection, user && signedBy(user.accessKey, user.secretKey))
   return work(client).finally(() => client.destroy())
 }
@@ -120,6 +144,7 @@ export async function withGrpc<T>(
 /** Sends numbered messages all the time, and remembers which were acknowledged. */
 export class Traffic {
   readonly #access: Access
+  readonly #id = randomUUID()
   readonly #acknowledged: string[] = []
   readonly #running: Promise<void>
   #failedCount = 0
@@ -145,8 +170,8 @@ export class Traffic {
     await this.continues()
     await this.#stop()
     const missing = new Set(this.#acknowledged)
-    const client = await connect({ namesrv: this.#access.namesrv, ...this.#access.user })
-    const consumer = client.consumer({ group: 'verifier', topic: TOPIC, from: 'earliest' })
+    const client = await connect(clientOptionsOf(this.#access))
+    const consumer = client.consumer({ group: `verifier-${this.#id}`, topic: TOPIC, from: 'earliest' })
     const running = consumer.run(({ text }) => void missing.delete(text))
     await Promise.race([running, until(() => missing.size === 0, 'the acknowledged messages')]).finally(() =>
       client.close({ drainMs: 200 }),
@@ -161,10 +186,10 @@ export class Traffic {
   }
 
   async #send(): Promise<void> {
-    const client = await connect({ namesrv: this.#access.namesrv, ...this.#access.user })
+    const client = await connect(clientOptionsOf(this.#access))
     const producer = client.producer()
     for (let number = 0; !this.#isStopped; number++) {
-      const body = `message ${number}`
+      const body = `message ${number} of ${this.#id}`
       try {
         if ((await producer.send({ topic: TOPIC, body })).status === 'SEND_OK') this.#acknowledged.push(body)
       } catch (error) {

@@ -27,6 +27,15 @@ storage:
   # The size of a second volume, at /backups. Empty: none.
   backupSize: ""
 
+# Regular backups, by a second container in each pod.
+backup:
+  # /backups, which requires storage.backupSize, or s3://bucket/prefix. Each pod adds its name. Empty: no backups.
+  target: ""
+  everySeconds: 3600
+  keep: 24
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+
 # RocketMQ's remoting protocol and gRPC are always on.
 protocols:
   kafka: true
@@ -38,7 +47,7 @@ protocols:
   stomp: true
 
 # Further settings by their names in docs/reference/settings.md, such as `fileReservedTime: 168`.
-# Put those with secrets into secrets.conf instead.
+# Put those with secrets, such as alertWebhookUrl, into secrets.conf instead.
 settings: {}
 
 secret:
@@ -61,6 +70,8 @@ external:
   host: ""
   # A node port is this number, the number of the pod, and two digits for the protocol: 30192 is Kafka at pod 1.
   nodePortPrefix: 30
+  # The number of broker groups whose ports are opened. Raise it before `ternmq cluster add-group`.
+  brokerGroups: 1
   # Of each Service. Their values can have {index}.
   annotations: {}
   # The networks that a load balancer admits. Empty: all.

@@ -11,6 +11,7 @@ import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 /** The official clients of the two protocols for which main.ts has only those of the test kits. */
 public final class JavaClients {
     private static final Duration WAIT = Duration.ofSeconds(20);
+    private static final boolean HAS_TLS = System.getProperty("javax.net.ssl.trustStore") != null;
 
     /** The arguments: the addresses for OpenWire and gRPC, a topic, and optionally a user and a password. */
     public static void main(String[] args) {
@@ -28,7 +29,7 @@ public final class JavaClients {
     }
 
     private static void openWire(String address, String user, String password, String name) throws Exception {
-        try (var connection = new ActiveMQConnectionFactory("tcp://" + address).createConnection(user, password)) {
+        try (var connection = new ActiveMQConnectionFactory((HAS_TLS ? "ssl://" : "tcp://") + address).createConnection(user, password)) {
             var session = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
             var queue = session.createQueue(name);
             session.createProducer(queue).send(session.createTextMessage(name));
@@ -40,7 +41,7 @@ public final class JavaClients {
 
     private static void grpc(String address, String topic, String user, String password, String name) throws Exception {
         var provider = ClientServiceProvider.loadService();
-        var builder = ClientConfiguration.newBuilder().setEndpoints(address).enableSsl(false).setRequestTimeout(WAIT);
+        var builder = ClientConfiguration.newBuilder().setEndpoints(address).enableSsl(HAS_TLS).setRequestTimeout(WAIT);
         if (user != null) builder.setCredentialProvider(new StaticSessionCredentialsProvider(user, password));
         var producer = provider.newProducerBuilder().setClientConfiguration(builder.build()).setTopics(topic).build();
         var consumer = provider.newSimpleConsumerBuilder().setClientConfiguration(builder.build()).setConsumerGroup(name)

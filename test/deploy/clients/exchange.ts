@@ -14,6 +14,8 @@ export interface Plan {
   /** The brokers that Kafka clients must be given. The networks of the test let them reach others too. */
   readonly kafkaBrokers: readonly string[]
   readonly user?: Credentials | undefined
+  /** The file of the trusted certificates. Default: no TLS. */
+  readonly ca?: string | undefined
 }
 
 /** Sends `name` as a message, and resolves when it has received it. Queues and groups get that name too. */

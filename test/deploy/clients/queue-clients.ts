@@ -6,13 +6,19 @@ import rhea, { type EventContext } from 'rhea'
 import { WebSocket } from 'ws'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import { openwire as openwireDriver } from '../../gateways/drivers/openwire.ts'
+import { netTrusting } from '../traffic.ts'
 import type { Exchange } from './exchange.ts'
 
 /** What RabbitMQ's clients send if they are given no user. */
 const GUEST = { accessKey: 'guest', secretKey: 'guest' }
 
-export const amqp: Exchange = async ({ addresses, user = GUEST }, name) => {
-  const connection = await connect(`amqp://${user.accessKey}:${user.secretKey}@${addresses.amqp}`)
+/** Node.js trusts the certificates of the plan by NODE_EXTRA_CA_CERTS. */
+const scheme = (plain: string, ca: string | undefined): string => `${plain}${ca ? 's' : ''}://`
+
+export const amqp: Exchange = async ({ addresses, ca, user = GUEST }, name) => {
+  const connection = await connect(
+    `${scheme('amqp', ca)}${user.accessKey}:${user.secretKey}@${addresses.amqp}`,
+  )
   const received = new Promise<Buffer | undefined>((resolve, reject) => {
     connection.on('error', reject)
     const work = async (): Promise<void> => {
@@ -28,9 +34,10 @@ export const amqp: Exchange = async ({ addresses, user = GUEST }, name) => {
   await connection.close()
 }
 
-export const amqp10: Exchange = async ({ addresses, user }, name) => {
+export const amqp10: Exchange = async ({ addresses, ca, user }, name) => {
   const connection = rhea.create_container().connect({
     ...{ ...endpointOf(addresses.amqp), reconnect: false },
+    ...(ca ? { transport: 'tls' } : { transport: 'tcp' }),
     ...(user ? { username: user.accessKey, password: user.secretKey } : { username: 'anonymous' }),
   })
   const received = new Promise<unknown>((resolve, reject) => {
@@ -43,10 +50,10 @@ export const amqp10: Exchange = async ({ addresses, user }, name) => {
   assert.equal(await received.finally(() => connection.close()), name)
 }
 
-export const management: Exchange = async ({ addresses, user = GUEST }, name) => {
+export const management: Exchange = async ({ addresses, ca, user = GUEST }, name) => {
   const call = async (method: string, path: string, body: object): Promise<string> => {
     const authorization = `Basic ${btoa(`${user.accessKey}:${user.secretKey}`)}`
-    const response = await fetch(`http://${addresses.amqpManagement}/api/${path}`, {
+    const response = await fetch(`${scheme('http', ca)}${addresses.amqpManagement}/api/${path}`, {
       ...{ method, body: JSON.stringify(body) },
       headers: { authorization, 'content-type': 'application/json' },
     })
@@ -65,9 +72,13 @@ export const management: Exchange = async ({ addresses, user = GUEST }, name) =>
   assert.equal(JSON.parse(got)[0]?.payload, name)
 }
 
-export const mqtt: Exchange = async ({ addresses, user }, name) => {
+export const mqtt: Exchange = async ({ addresses, ca, user }, name) => {
   const login = user && { username: user.accessKey, password: user.secretKey }
-  const client = await connectAsync(`mqtt://${addresses.mqtt}`, { ...login, reconnectPeriod: 0 }, false)
+  const client = await connectAsync(
+    `${scheme('mqtt', ca)}${addresses.mqtt}`,
+    { ...login, reconnectPeriod: 0 },
+    false,
+  )
   try {
     const received = new Promise<Buffer>((resolve) => client.on('message', (_, body) => resolve(body)))
     await client.subscribeAsync(name, { qos: 1 })
@@ -78,9 +89,9 @@ export const mqtt: Exchange = async ({ addresses, user }, name) => {
   }
 }
 
-export const stomp: Exchange = async ({ addresses, user }, name) => {
+export const stomp: Exchange = async ({ addresses, ca, user }, name) => {
   const client = new StompClient({
-    webSocketFactory: () => new WebSocket(`ws://${addresses.stomp}`, ['v12.stomp']),
+    webSocketFactory: () => new WebSocket(`${scheme('ws', ca)}${addresses.stomp}`, ['v12.stomp']),
     connectHeaders: user ? { login: user.accessKey, passcode: user.secretKey } : {},
     reconnectDelay: 0,
   })
@@ -96,8 +107,8 @@ export const stomp: Exchange = async ({ addresses, user }, name) => {
   assert.equal(await received.finally(() => client.deactivate()), name)
 }
 
-export const openwire: Exchange = async ({ addresses, user }, name) => {
-  const client = await openwireDriver.connect(addresses.openwire, user)
+export const openwire: Exchange = async ({ addresses, ca, user }, name) => {
+  const client = await openwireDriver.connect(addresses.openwire, user, netTrusting(ca))
   try {
     await client.send(name, name)
     const { ack, text } = await client.receive(name, name)

@@ -1,5 +1,5 @@
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
-import type { Connection } from '#ternmq/base/host.ts'
+import type { Connection, Net } from '#ternmq/base/host.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { FaultLog } from '../../harness/test-system.ts'
@@ -49,6 +49,6 @@ export function closed(error: unknown): never {
   throw new Refused(CLOSED, error)
 }
 
-export function dial(address: string): Promise<Connection> {
-  return new RealNet(new FaultLog()).connect(endpointOf(address), WAIT_MS)
+export function dial(address: string, net: Net = new RealNet(new FaultLog())): Promise<Connection> {
+  return net.connect(endpointOf(address), WAIT_MS)
 }

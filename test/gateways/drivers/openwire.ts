@@ -1,23 +1,24 @@
 import { randomUUID } from 'node:crypto'
+import type { Net } from '#ternmq/base/host.ts'
 import type { Destination } from '#ternmq/modules/amqp/model/jms-message/destination.ts'
 import { DESTINATION_INFO, MESSAGE_PULL, REMOVE_INFO } from '#ternmq/modules/amqp/openwire/codec/commands.ts'
 import { TestOpenWireClient } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
-import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
+import { CLOSED, type Client, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
 
 const DELAYED = 'delayed'
 const DENIED = 'refused java.lang.SecurityException'
 const RESPONSE = /^(ok|refused)/
 
 /** A durable subscription with a connection of its own stands for all groups of a topic. */
-export const openwire: Driver = {
+export const openwire = {
   protocol: 'openwire',
   usesQueues: true,
   creation: { request: 'queue.declare', isChange: true },
   codes: { noPermission: DENIED, deletedUser: DENIED, quota: DELAYED },
 
-  async connect(address, user) {
+  async connect(address, user?, net?: Net): Promise<Client> {
     const open = async (id: string): Promise<TestOpenWireClient> => {
-      const client = new TestOpenWireClient(await dial(address).catch(closed), id)
+      const client = new TestOpenWireClient(await dial(address, net).catch(closed), id)
       client.greet()
       client.logIn({ user: user?.accessKey, password: user?.secretKey })
       await next(client, RESPONSE)
@@ -60,7 +61,7 @@ export const openwire: Driver = {
       },
     }
   },
-}
+} satisfies Driver
 
 function about(name: string): { destinations: Destination[]; needsResponse: boolean } {
   return { destinations: [{ kind: 'topic', name }], needsResponse: true }

@@ -41,6 +41,15 @@ The ports for clients that are on.
 - { name: stomp, port: 61613, digits: "13", setting: STOMP_LISTEN_PORT, address: ADVERTISED_STOMP_ADDRESS }
 {{- end }}
 {{- end }}
+{{- /* Further broker groups keep their distance from these ports, and so from the node ports. */}}
+{{- range untilStep 1 (.Values.external.brokerGroups | default 1 | int) 1 }}
+- { name: broker-{{ . }}, port: {{ add 10911 (mul 10 .) }}, digits: "{{ add 11 (mul 10 .) }}", isOfPod: true }
+- { name: broker-fast-{{ . }}, port: {{ add 10909 (mul 10 .) }}, digits: "{{ add 9 (mul 10 .) }}", isOfPod: true }
+- { name: grpc-{{ . }}, port: {{ add 10913 (mul 10 .) }}, digits: "{{ add 13 (mul 10 .) }}", isOfPod: true }
+{{- if $.Values.protocols.kafka }}
+- { name: kafka-{{ . }}, port: {{ add 9092 . }}, digits: "{{ add 92 . }}", isOfPod: true }
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* A port of a Service in the cluster. It takes `port` and `isExternal`. */}}
@@ -81,6 +90,9 @@ TERNMQ_{{ regexReplaceAll "([a-z0-9])([A-Z])" (regexReplaceAll "^dLeger" . "dleg
 {{- end }}
 {{- if and .Values.tls.enforced (not .Values.tls.secretName) }}
 {{- fail "tls.enforced requires tls.secretName" }}
+{{- end }}
+{{- if and (eq ((.Values.backup).target | default "") "/backups") (not .Values.storage.backupSize) }}
+{{- fail "backup.target /backups requires storage.backupSize. An existing release cannot get that volume: use a bucket" }}
 {{- end }}
 {{- $own := list }}
 {{- range include "ternmq.variables" . | fromYamlArray }}

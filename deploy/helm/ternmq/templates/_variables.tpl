@@ -29,6 +29,11 @@
   value: {{ join ";" $peers }}
 - name: TERNMQ_DLEGER_SELF_ID
   value: n$(POD_INDEX)
+{{- if not (hasKey .Values.settings "catalogueGroup") }}
+# only new stores found a catalogue. Others get one by `ternmq cluster upgrade --keeper`
+- name: TERNMQ_CATALOGUE_GROUP
+  value: {{ .Values.settings.brokerName | default "broker-a" | toString | replace "$" "$$" | quote }}
+{{- end }}
 - name: TERNMQ_AUTHENTICATION_ENABLED
   value: "true"
 - name: TERNMQ_AUTHORIZATION_ENABLED

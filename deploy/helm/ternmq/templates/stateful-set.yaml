@@ -65,18 +65,8 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: ternmq
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          {{- with .Values.image.pullPolicy }}
-          imagePullPolicy: {{ . }}
-          {{- end }}
           args: [start, -c, /etc/ternmq/secrets.conf]
-          env:
-            {{- include "ternmq.variables" . | nindent 12 }}
-            {{- range $name, $value := .Values.settings }}
-            {{- /* toJson prints large numbers without an exponent. Kubernetes reads $$ as $ */}}
-            - name: {{ include "ternmq.variable" $name }}
-              value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "$" "$$" | quote }}
-            {{- end }}
+          {{- include "ternmq.container" . | nindent 10 }}
           ports:
             {{- range include "ternmq.ports" . | fromYamlArray }}
             - { name: {{ .name }}, containerPort: {{ .port }} }
@@ -106,19 +96,16 @@ spec:
           # no limit of CPU: a leader that is throttled for 0.8 s is replaced
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          volumeMounts:
-            - { name: data, mountPath: /data }
-            - { name: secrets, mountPath: /etc/ternmq, readOnly: true }
-            {{- if .Values.tls.secretName }}
-            - { name: tls, mountPath: /etc/ternmq-tls, readOnly: true }
-            {{- end }}
-            {{- if .Values.storage.backupSize }}
-            - { name: backups, mountPath: /backups }
-            {{- end }}
+        {{- with .Values.backup }}
+        {{- if .target }}
+        - name: backup
+          command: [sh, /opt/ternmq/deploy/container/backups.sh, "{{ int .everySeconds }}"]
+          args: [{{ printf "%s/$(POD_NAME)" .target | quote }}, -c, /etc/ternmq/secrets.conf, --keep, "{{ int .keep }}"]
+          {{- include "ternmq.container" $ | nindent 10 }}
+            - { name: tmp, mountPath: /tmp }
+          resources: {{ .resources | default dict | toJson }}
+        {{- end }}
+        {{- end }}
       volumes:
         - name: secrets
           secret:
@@ -137,6 +124,10 @@ spec:
               {{- if $.Values.tls.enforced }}
               - { key: ca.crt, path: ca.crt }
               {{- end }}
+        {{- end }}
+        {{- if (.Values.backup).target }}
+        # a backup to a bucket prepares each file here
+        - { name: tmp, emptyDir: {} }
         {{- end }}
   volumeClaimTemplates:
     {{- range list (list "data" .Values.storage.size) (list "backups" .Values.storage.backupSize) }}
