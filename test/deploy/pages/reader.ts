@@ -72,9 +72,11 @@ class Reader {
       const text = `install -D -m 644 /dev/stdin ${step.path} <<'END_OF_FILE'\n${step.text}END_OF_FILE\n`
       await this.#run({ text, mode: 'succeeds', prints: [], types: undefined })
     } else {
-      const watched = step.backgroundPrints.map((text) => [this.#latest, text] as const)
+      const watched = step.backgroundPrints.map(
+        (text) => [this.#latest, text, this.#latest.output.length] as const,
+      )
       await (step.mode === 'repeat' ? eventually(() => this.#run(step)) : this.#run(step))
-      for (const [terminal, text] of watched) await terminal.printed(text)
+      for (const [terminal, text, from] of watched) await terminal.printed(text, from)
     }
   }
 

@@ -7,7 +7,8 @@ import type { Lab } from '../../faults/lab.ts'
 import { BUILD_PATIENCE_MS, until } from '../programs.ts'
 import type { Server } from '../server.ts'
 
-const SHELL = "stty -echo cols 160 rows 50; PS1='[ended $?]' exec bash --norc --noediting -o pipefail -i"
+const SHELL =
+  "stty -echo cols 160 rows 50; PS1='[ended $?]' exec bash --norc --noediting -o pipefail -o errtrace -i"
 
 /** The prompt of the shell, with the last exit code. */
 const PROMPT = /\[ended (\d+)\]$/
@@ -70,9 +71,13 @@ export class Terminal {
     return this.status
   }
 
-  async printed(text: string): Promise<void> {
-    await this.#until(() => this.output.includes(text) || this.status !== undefined, `the text "${text}"`)
-    assert.ok(this.output.includes(text), `"${text}" is missing in:\n${this.output.slice(-3000)}`)
+  /** @param from a former length of the output */
+  async printed(text: string, from = 0): Promise<void> {
+    await this.#until(
+      () => this.output.includes(text, from) || this.status !== undefined,
+      `the text "${text}"`,
+    )
+    assert.ok(this.output.includes(text, from), `"${text}" is missing in:\n${this.output.slice(-3000)}`)
   }
 
   async interrupt(): Promise<void> {
