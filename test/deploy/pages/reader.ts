@@ -9,6 +9,13 @@ import { pagePaths } from './paths.ts'
 import { RESULT_CHECKS } from './results.ts'
 import { Terminal } from './terminal.ts'
 
+/** What a page without `run:` comments can assume. */
+const USUAL_START = `<!-- run: given npm install -g ./ternmq-*.tgz -->
+<!-- run: background -->
+<!-- run: prints Ctrl+C -->
+<!-- run: given ternmq start --protocols all -->
+`
+
 /**
  * Follows the pages of the package, each on new machines.
  * @param names of the pages, without `.md`. Default: all
@@ -24,8 +31,9 @@ export async function checkPages(scene: Scene, names?: readonly string[]): Promi
 
 /** Does the steps of a page, until one fails. */
 async function follow(scene: Scene, name: string, text: string): Promise<void> {
-  const { clone, machines, steps } = readPage(text)
-  if (steps.length === 0) return
+  const { clone, machines, steps: own } = readPage(text)
+  if (own.length === 0) return
+  const steps = text.includes('<!-- run:') ? own : [...readPage(USUAL_START).steps, ...own]
   const servers = new Map<string, Server>()
   for (const { address, name } of machines)
     servers.set(name, await Server.start(scene, name, address, servers, clone))

@@ -19,7 +19,7 @@ export class Terminal {
   readonly #shell: ChildProcessWithoutNullStreams
   #output = ''
   #answer: string | undefined
-  #isBuilding = false
+  #isInstalling = false
 
   private constructor(lab: Lab, server: Server, shell: ChildProcessWithoutNullStreams) {
     const logPath = join(lab.newDir(`terminal-of-${server.name}`), 'output.log')
@@ -61,7 +61,7 @@ export class Terminal {
     writeFileSync(join(this.#server.root, path), `trap 'return 2>/dev/null' ERR\n${commands}`)
     this.#output = ''
     this.#answer = answer
-    this.#isBuilding = /^npm ci\b/m.test(commands)
+    this.#isInstalling = /^npm (ci|install)\b/m.test(commands)
     this.#shell.stdin.write(`source ${path}\n`)
   }
 
@@ -91,7 +91,7 @@ export class Terminal {
   }
 
   #until(isDone: () => boolean, what: string): Promise<void> {
-    return until(isDone, what, this.#isBuilding ? BUILD_PATIENCE_MS : undefined).catch((error: Error) =>
+    return until(isDone, what, this.#isInstalling ? BUILD_PATIENCE_MS : undefined).catch((error: Error) =>
       assert.fail(`${error.message}:\n${this.output.slice(-3000)}`),
     )
   }
