@@ -78,6 +78,10 @@ export async function addGroup(command: (words: readonly string[]) => Promise<Re
   const words = ['cluster', 'add-group', 'broker-b']
   await untilSuccess(() => command([...words, '--dry-run']), 'the plan of add-group')
   stdoutOf(await command([...words, '--wait']), 'add-group')
+  const listed = await untilSuccess(() => command(['cluster', 'members', '--json']), 'cluster members')
+  const members: { broker: string; machine: string }[] = JSON.parse(listed)
+  const places = new Set(members.map(({ broker, machine }) => `${broker} ${machine}`))
+  assert.equal(places.size, 6, `each broker group must be on three machines: ${listed}`)
 }
 
 /** Repeats a command until it succeeds: members need a second to register with a NameServer that has started. */

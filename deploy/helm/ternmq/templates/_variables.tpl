@@ -20,6 +20,11 @@
   value: {{ $name }}-members.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
 - name: TERNMQ_BROKER_IP1
   value: $(POD_NAME).$(MEMBERS)
+{{- if $external.enabled }}
+# by default the host that clients get, which can be the same for all pods
+- name: TERNMQ_MACHINE_NAME
+  value: $(POD_NAME).$(MEMBERS)
+{{- end }}
 # for the broker, and for the command line in its pod
 - name: NAMESRV_ADDR
   value: {{ join ";" $nameServers }}
