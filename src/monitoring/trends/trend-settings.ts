@@ -11,7 +11,8 @@ export const trendSettings = {
 }
 
 export const TRENDS_FOLDER = new StoreFile('ternmq/history/', {
-  about: '[history](../tools/dashboard.md#history) of rates, lag, sizes and alerts. A start skips its damaged blocks',
+  about:
+    '[history](../tools/dashboard.md#history) of rates, lag, sizes and alerts. A start skips its damaged blocks',
   detectedBy: 'nothing',
   repairedFrom: 'nowhere',
   backup: 'leftOut',
