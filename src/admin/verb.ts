@@ -2,6 +2,8 @@ import type { ErrorKind } from '../base/errors.ts'
 import type { Clock, Endpoint } from '../base/host.ts'
 import type { UserFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
+import type { Client } from '../client/index.ts'
+import type { Credentials } from '../protocol/frame/signature.ts'
 import type { BrokerChoice, Cluster } from './cluster/cluster.ts'
 import type { BrokerAddress } from './cluster/servers.ts'
 import type { ApplyRules, ModuleChange } from './cluster-file/change.ts'
@@ -156,6 +158,8 @@ export interface VerbContext {
    * @param name its NameServer addresses, or the name of a saved context
    */
   readonly connectSource?: (name: string) => Promise<Cluster>
+  /** Connects to the cluster as another user. The command must close the client. CLI only. */
+  readonly connectAs?: (other: Credentials) => Promise<Client>
 }
 
 /** What a command needs to find and ask brokers. */
@@ -195,6 +199,8 @@ export interface ModuleParts<Key extends string = string> {
       readonly skipUsers?: boolean
       /** Asks only for the entries that take rights away from these users. */
       readonly limitsOf?: ReadonlySet<string> | undefined
+      /** Asks only for the entries that give rights to these users. */
+      readonly grantsOf?: ReadonlySet<string> | undefined
     },
   ): Promise<Partial<Record<Key, object>>>
   /**

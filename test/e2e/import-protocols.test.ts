@@ -156,6 +156,10 @@ describe('an import from TernMQ', () => {
     ]) {
       await apply(source, limit)
       await target.cli.fails(ofTopics, /not complete: definition/)
+      assert.equal(
+        JSON.parse((await target.cli.run(...source.importing.split(' '), '--json')).out).state,
+        'failed',
+      )
       await apply(target, limit)
       await target.cli.does(ofTopics)
     }

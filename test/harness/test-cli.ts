@@ -112,13 +112,14 @@ export class TestCli {
           ...(side === 'source' ? this.sourceCredentials : this.credentials),
         })),
       storeTool: async () => storeTool(realHost(new FaultLog())),
-      connect: async (namesrv, origin, side, login) => {
+      connect: async (namesrv, origin, side, login, other) => {
         const client = await connectAs(origin, {
           namesrv,
           ...(this.host && { host: this.host }),
           ...(this.tls && { tls: this.tls }),
           ...(login?.user && login.password && { accessKey: login.user, secretKey: login.password }),
           ...(side ? this.sourceCredentials : this.credentials),
+          ...(other && { accessKey: other.accessKey, secretKey: other.secretKey }),
         })
         const ask = client.admin.ask.bind(client.admin)
         client.admin.ask = async (address, request, options) => {

@@ -1,6 +1,7 @@
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
+import type { Credentials } from '../../protocol/frame/signature.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Terminal } from '../output/terminal.ts'
 import type { RabbitmqLinks } from '../rabbitmq-links.ts'
@@ -70,8 +71,17 @@ export interface CliEnvironment extends Terminal {
   readonly machine?: () => Promise<Machine>
   readonly schemas?: VerbContext['schemas']
   readonly rabbitmq?: () => Promise<RabbitmqLinks>
-  /** Connects to a cluster. With `side: 'source'`, uses the credentials for the source cluster of an import. */
-  connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source', login?: Login): Promise<Client>
+  /**
+   * Connects to a cluster. With `side: 'source'`, uses the credentials for the source cluster of an import.
+   * @param other replaces the credentials of the variables and of `login`
+   */
+  connect(
+    namesrv: string,
+    origin: ToolOrigin | undefined,
+    side?: 'source',
+    login?: Login,
+    other?: Credentials,
+  ): Promise<Client>
   /**
    * Tests whether an address is reachable: opens a connection and closes it.
    * @throws MqError connectionLost, timeout

@@ -75,8 +75,10 @@ export async function runVerb(
       const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined
       // The confirmation prompt and the run can find the same problems, so print each warning once.
       const warn = name === undefined ? notifier(environment) : withoutRepeats(notifier(environment))
+      const connectAs: VerbContext['connectAs'] = (other) =>
+        environment.connect(namesrv, undefined, undefined, login, other)
       const context = withTranslatedOutput(
-        verbContextOf({ client, store, dialects, spelling, user, warn }, environment, printer),
+        verbContextOf({ client, store, dialects, spelling, user, warn, connectAs }, environment, printer),
       )
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
@@ -172,7 +174,7 @@ function verbContextOf(
     ...parts
   }: { client: Client | undefined; store: StoreTool | undefined } & Pick<
     VerbContext,
-    'dialects' | 'spelling' | 'user' | 'warn'
+    'connectAs' | 'dialects' | 'spelling' | 'user' | 'warn'
   >,
   environment: CliEnvironment,
   printer: Printer,

@@ -111,14 +111,16 @@ function processEnvironment(): CliEnvironment {
       else replaceFileSync(disk, path, Buffer.from(content))
     },
     storeTool: async () => (await import('./server-parts.ts')).storeTool(host),
-    connect: async (namesrv, origin, side, login) => {
+    connect: async (namesrv, origin, side, login, other) => {
       const { connectAs } = await import('../../client/connect.ts')
       const instanceName = `ternmq-cli-${process.pid}`
+      const { tls, ...own } = securityOf(process.env, side, login)
       return connectAs(origin, {
         namesrv,
         instanceName,
         log: SILENT_LOG,
-        ...securityOf(process.env, side, login),
+        ...(tls && { tls }),
+        ...(other ? { accessKey: other.accessKey, secretKey: other.secretKey } : own),
       })
     },
   }

@@ -38,16 +38,18 @@ export const deviceParts: ModuleParts<'devices' | 'deviceRules'> = {
   async fetch(context, choice) {
     const [broker] = choice.skipUsers ? [] : await mqttMasters(context, choice)
     const { rules = [], users = [] } = (broker && (await fetchIfUsed(context, broker))) ?? {}
-    const { limitsOf } = choice
+    const { limitsOf, grantsOf } = choice
+    const named = limitsOf ?? grantsOf
     const wanted = rules.filter(
-      ({ access, clients }) => !limitsOf || (access === 'deny' && limitsOf.has(splitAtSpace(clients)[1])),
+      ({ access, clients }) =>
+        !named || (access === 'deny' ? limitsOf : grantsOf)?.has(splitAtSpace(clients)[1]),
     )
     const lines = [...groupedBy(wanted, ({ clients }) => clients)].map(([clients, own]) => [
       clients,
       own.map(ruleLine),
     ])
     return {
-      ...(users.length > 0 && !limitsOf && { devices: Object.fromEntries(users.map((name) => [name, {}])) }),
+      ...(users.length > 0 && !named && { devices: Object.fromEntries(users.map((name) => [name, {}])) }),
       ...(lines.length > 0 && { deviceRules: Object.fromEntries(lines) }),
     }
   },

@@ -39,10 +39,11 @@ export const vhostParts: ModuleParts<'vhosts' | 'userTags'> = {
     const address = await hostsEntry(context, choice)
     try {
       const entries = [...(await fetchEntries(context, address, choice)).values()]
-      const { limitsOf, skipUsers } = choice
+      const { limitsOf, grantsOf, skipUsers } = choice
       const isWanted = ({ kind, name }: DefinitionEntry): boolean =>
-        limitsOf
-          ? kind === 'topic permission' && limitsOf.has(name)
+        limitsOf || grantsOf
+          ? USER_KINDS.includes(kind) &&
+            (kind === 'topic permission' ? limitsOf : grantsOf)?.has(name) === true
           : !(skipUsers && USER_KINDS.includes(kind))
       return filePartsOf(entries.filter(isWanted))
     } catch (error) {

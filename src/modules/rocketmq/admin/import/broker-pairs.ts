@@ -65,7 +65,8 @@ function parsePairs(text: string | undefined): Map<string, string> {
   return new Map(pairs.map(([, from = '', to = '']) => [decodeURIComponent(from), decodeURIComponent(to)]))
 }
 
-function keyOf({ options, source }: ImportJob): { namespace: string; key: string } {
+/** Names the source in the key-value settings of the target's NameServers. */
+export function keyOf({ options, source }: ImportJob): { namespace: string; key: string } {
   const addresses = source.client.admin.namesrvAddresses.toSorted().join(',')
   return { namespace: NAMESPACE, key: [addresses, options.sourceCluster].filter(Boolean).join('/') }
 }

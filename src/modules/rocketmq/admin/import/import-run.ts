@@ -27,6 +27,7 @@ const closingTexts = {
   moving: 'The source is still in use. Stop its producers and consumers, and run the import again.',
   followed:
     'Stop the clients of the source, and run the import once without --follow: that takes the pending delays.',
+  failed: 'The import copies no messages while the target allows more than the source.',
   interrupted: `Interrupted. ${RESUME_HINT}`,
   replaced: 'Another import into this target has begun, so this one has stopped.',
 } as const
@@ -111,7 +112,7 @@ export class ImportRun {
 
   async #copyUntilDone(session: ImportSession): Promise<keyof typeof closingTexts> {
     const { context, options, report } = this.#job
-    if (!options.skipUsers) await this.#users.run(session.pairs)
+    if (!(await this.#users.run(session.pairs)) && !options.dryRun) return this.#stopBeforeMessages(session)
     let round = await session.copyRound()
     // Copy newly arrived messages in further rounds, as long as each round copies fewer.
     for (let before = Number.POSITIVE_INFINITY; this.#needsAnotherRound(round) && round.messages < before; ) {
@@ -127,8 +128,18 @@ export class ImportRun {
     for (const name of round.open)
       report.addSkipped({ what: 'transactions', name, reason: OPEN_TRANSACTION_REASON })
     if (options.dryRun) return 'dryRun'
+    // The source may have withdrawn rights during a long copy.
+    if (report.counts.messages + report.counts.delays > 0 && !(await this.#users.run(session.pairs)))
+      return 'failed'
     if (this.#needsAnotherRound(round) || connected.length > 0) return 'moving'
     return report.isComplete ? 'complete' : 'partial'
+  }
+
+  /** Creates the topics, so that a following `apply` does not lay out their queues, and lists all else that is to do. */
+  async #stopBeforeMessages(session: ImportSession): Promise<'failed'> {
+    await session.copyTables()
+    await session.reportLeftBehind()
+    return 'failed'
   }
 
   #needsAnotherRound({ messages }: RoundResult): boolean {
@@ -136,14 +147,15 @@ export class ImportRun {
     return messages > 0 && !options.dryRun && !context.signal.aborted
   }
 
-  async #follow(session: ImportSession): Promise<'followed'> {
-    const { context, options } = this.#job
+  async #follow(session: ImportSession): Promise<'followed' | 'failed'> {
+    const { context } = this.#job
     const { clock, signal } = context
     let usersMs = Number.NEGATIVE_INFINITY
     this.#lastStatus = undefined
     while (!signal.aborted) {
-      if (!options.skipUsers && clock.monoMs() - usersMs >= STATUS_INTERVAL_MS) {
-        await this.#users.run(session.pairs)
+      if (clock.monoMs() - usersMs >= STATUS_INTERVAL_MS) {
+        if (!(await this.#users.run(session.pairs, !this.#lastStatus)))
+          return this.#stopBeforeMessages(session)
         usersMs = clock.monoMs()
       }
       const beginMs = clock.monoMs()

@@ -61,14 +61,19 @@ export class ImportSession {
     return session
   }
 
-  /** Copies the source's current topics and groups, then messages, then the offsets read at the round's start. */
-  async copyRound(): Promise<RoundResult> {
-    const { context, options, report } = this.#job
+  /** Copies the source's current topics and groups. */
+  async copyTables(): Promise<void> {
     await this.#readSources()
     const topics = topicsToImport(this.#job, this.#sources, this.#selection)
     const partitions = await this.#partitions.read(this.#sources, topics)
     await this.#eachBroker((broker) => broker.plan(this.#sourcesOf(broker), topics, partitions))
-    if (!context.signal.aborted) await this.#createTables()
+    if (!this.#job.context.signal.aborted) await this.#createTables()
+  }
+
+  /** Copies the tables, then messages, then the offsets read at the round's start. */
+  async copyRound(): Promise<RoundResult> {
+    const { context, options, report } = this.#job
+    await this.copyTables()
     const behind = this.#brokers.reduce((sum, broker) => sum + broker.remainingCount, 0)
     const before = options.dryRun ? 0 : report.counts.messages
     if (options.dryRun) report.counts.messages = behind

@@ -19,6 +19,7 @@ import { roleOfSubject } from '../../../../auth/roles.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import { AccessCheck } from './access-check.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attemptOrReport, type ImportJob, undefinedIfMissing } from './import-job.ts'
 import { reportDefinitions } from './module-data.ts'
@@ -28,6 +29,9 @@ const RIGHT_KINDS = [
   { part: 'rights', policyType: 'Custom' },
   { part: 'defaultRights', policyType: 'Default' },
 ] as const
+
+/** The settings with which a broker requires a login. */
+const LOGIN_FLAGS = ['authenticationEnabled', 'aclEnable']
 
 const NO_ACL_REASON =
   'The target has no users. Set authenticationEnabled and authorizationEnabled on it and run the import again, or use --skip-users.'
@@ -50,51 +54,118 @@ const WHITE_ADDRESSES_REASON =
 const NOT_ENFORCED_REASON =
   'It ignores permissions, so each user may do everything. Set authorizationEnabled on it, or use --skip-users.'
 
-/** Copies the users and permissions that the target lacks. Existing ones are not changed, and a difference is a failure. */
+const OPEN_REASON =
+  'It lets everybody in, but the source does not. Set authenticationEnabled and authorizationEnabled on it (aclEnable for ACL 1.0), or use --skip-users.'
+
+const OTHER_ACCOUNT_REASON =
+  'This ACL 1.0 account has other permissions or addresses at the target. Correct its plain_acl.yml, or keep the difference with --skip-users.'
+
+/** The users and security settings of a master of the source. */
+interface SourceUsers {
+  readonly broker: BrokerAddress
+  readonly acl: FileAcl | undefined
+  readonly accounts: readonly JsonFields[]
+  readonly settings: ReadonlyMap<string, string>
+}
+
+/**
+ * Copies the users and permissions that the target lacks. Existing ones are not changed. A difference is a failure, and
+ * so is what the source has withdrawn.
+ */
 export class UserImport {
   readonly #job: ImportJob
   /** Users and permissions created on any server so far, so that each is counted once. */
   readonly #created = new Set<string>()
+  readonly #warnings = new Set<string>()
   #isFromTernmq = false
+  #check: AccessCheck
+  #sources: SourceUsers[] = []
+  #checksPasswords = true
 
   constructor(job: ImportJob) {
     this.#job = job
+    this.#check = new AccessCheck(job, [])
   }
 
-  /** Copies the users and permissions from the source to the target. @throws ClientError */
-  async run({ sources, targets }: BrokerPairs): Promise<void> {
+  /**
+   * Copies the users and permissions from the source to the target.
+   * @param checksPasswords costs a login at the target and an audited read at the source for each user
+   * @returns whether messages may be copied, because the target shows them to nobody whom the source refuses
+   * @throws ClientError
+   */
+  async run(pairs: BrokerPairs, checksPasswords = true): Promise<boolean> {
     const job = this.#job
-    for (const source of sources)
-      await attemptOrReport(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
-        this.#isFromTernmq = (await statusAt(job.source, source.address)) !== undefined
-        await this.#importAccounts(source, targets)
-        const acl = await fetchAcl(job.source, source.address)
-        if (!acl) return
-        await this.#copyToAll(source, acl, targets)
-        await this.#compareLimits(source, acl, targets)
-      })
+    if (job.options.skipUsers) return true
+    this.#checksPasswords = checksPasswords
+    const all = {
+      what: 'user',
+      name: `all of ${pairs.sources.map(({ brokerName }) => brokerName).join(', ')}`,
+    } as const
+    const isDone = await attemptOrReport(job, all, () => this.#copyAndCheck(pairs))
+    for (const text of this.#check.warnings) {
+      if (!this.#warnings.has(text)) job.context.warn(text)
+      this.#warnings.add(text)
+    }
+    return isDone && !this.#check.isExposed
   }
 
-  /** Reports what limits the users at the source, besides their roles and policies, and is missing at the target. */
-  async #compareLimits(
-    source: BrokerAddress,
-    acl: FileAcl,
-    targets: readonly BrokerAddress[],
-  ): Promise<void> {
-    const { context, options, report, source: cluster } = this.#job
-    const isOpen = async (servers: Cluster, { address }: BrokerAddress): Promise<boolean> =>
-      (await settingsOf({ servers, address })).get('authorizationEnabled') !== 'true'
-    for (const target of (await isOpen(cluster, source)) ? [] : targets)
-      if ((await isOpen(context.cluster, target)) && (await fetchAcl(context.cluster, target.address)))
-        report.addSkipped({
-          what: 'broker',
-          name: target.brokerName,
-          reason: NOT_ENFORCED_REASON,
-          isFailure: true,
-        })
-    // An import of all topics compares all definitions at its end.
-    if (this.#isFromTernmq && (options.topics ?? options.groups) !== undefined)
-      await reportDefinitions(this.#job, source, new Set(Object.keys(acl.users)))
+  async #copyAndCheck({ sources, targets }: BrokerPairs): Promise<void> {
+    const job = this.#job
+    this.#sources = []
+    for (const broker of sources) {
+      const settings = await settingsOf({ servers: job.source, address: broker.address })
+      const accounts = await this.#accountsOf(broker, settings)
+      this.#sources.push({ broker, settings, accounts, acl: await fetchAcl(job.source, broker.address) })
+    }
+    const check = new AccessCheck(
+      job,
+      this.#sources.flatMap(({ accounts, acl }) => [aclOfAccounts(accounts), ...(acl ? [acl] : [])]),
+    )
+    this.#check = check
+    await this.#compareSettings(targets)
+    const [first] = targets
+    if (!first || !this.#sources.some(({ accounts, acl }) => acl || accounts.length > 0)) return
+    await check.begin(first.address, {
+      acl: await fetchAcl(job.context.cluster, first.address),
+      accounts: aclOfAccounts((await plainAclAt(job.context.cluster, first.address))?.accounts ?? []),
+    })
+    for (const { accounts, acl, broker } of this.#sources) {
+      this.#isFromTernmq = (await statusAt(job.source, broker.address)) !== undefined
+      await this.#importAccounts(accounts, targets)
+      if (!acl) continue
+      await this.#copyToAll(broker, acl, targets)
+      const limitsOf = new Set(Object.keys(acl.users))
+      if (this.#isFromTernmq && !(await reportDefinitions(job, { broker: broker.address }, { limitsOf })))
+        check.isExposed = true
+    }
+    const grantsOf = check.users
+    if (
+      this.#isFromTernmq &&
+      this.#sourceHas('authorizationEnabled') &&
+      !(await reportDefinitions(job, { cluster: job.options.sourceCluster }, { grantsOf }))
+    )
+      check.isExposed = true
+    await check.end()
+  }
+
+  #sourceHas(flag: string): boolean {
+    return this.#sources.some(({ settings }) => settings.get(flag) === 'true')
+  }
+
+  /** Reports the brokers of the target that check less than the source does. */
+  async #compareSettings(targets: readonly BrokerAddress[]): Promise<void> {
+    if (!LOGIN_FLAGS.some((flag) => this.#sourceHas(flag))) return
+    for (const { address, brokerName } of targets) {
+      const settings = await settingsOf({ servers: this.#job.context.cluster, address })
+      const has = (flag: string): boolean => settings.get(flag) === 'true'
+      if (!LOGIN_FLAGS.some(has)) this.#check.fail('broker', brokerName, OPEN_REASON)
+      else if (
+        has('authenticationEnabled') &&
+        !has('authorizationEnabled') &&
+        this.#sourceHas('authorizationEnabled')
+      )
+        this.#check.fail('broker', brokerName, NOT_ENFORCED_REASON)
+    }
   }
 
   /** Reports a user that the target does not get. An import from TernMQ copies everything or fails. */
@@ -126,6 +197,8 @@ export class UserImport {
     const { context } = this.#job
     const now = await fetchAcl(context.cluster, address)
     if (now) {
+      this.#check.checkUsers(now)
+      if (this.#sourceHas('authorizationEnabled')) this.#check.checkAllows(now)
       await this.#copyRights(acl, {
         now,
         address,
@@ -148,13 +221,14 @@ export class UserImport {
     for (const listed of objectsOf(body, 'users')) {
       const username = listed.text('username', '')
       const [entry, known] = [entryOf(acl.users, username), entryOf(now.users, username)]
-      if (entry && known && userTextOf(known) !== userTextOf(entry)) {
-        const reason = `At the source it is ${userTextOf(entry)}, but at the target ${userTextOf(known)}, so it gets no Allow. Change it with ternmq acl update-user, and run the import again.`
-        job.report.addSkipped({ what: 'user', name: username, reason, isFailure: true })
-        users.delete(username)
+      if (!entry) continue
+      const secret = async (): Promise<string | undefined> =>
+        (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
+      if (known) {
+        if (!(await this.#compareUser(username, [entry, known], { address, secret }))) users.delete(username)
+        continue
       }
-      if (!entry || known) continue
-      const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
+      const password = await secret()
       const user = { username, user: { ...entry, password }, isNew: true }
       if (!password && !entry.external) this.#reportMissing(username, NO_SECRET_REASON)
       else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
@@ -163,11 +237,34 @@ export class UserImport {
     return users
   }
 
+  /** Compares a user that a server of the target already has. @returns whether it may get the source's Allows */
+  async #compareUser(
+    username: string,
+    [entry, known]: readonly [FileUser, FileUser],
+    { address, secret }: { address: string; secret: () => Promise<string | undefined> },
+  ): Promise<boolean> {
+    if (userTextOf(known) !== userTextOf(entry)) {
+      const reason = `At the source it is ${userTextOf(entry)}, but at the target ${userTextOf(known)}, so it gets no Allow. Change it with ternmq acl update-user, and run the import again.`
+      this.#check.fail('user', username, reason)
+      return false
+    }
+    const isNamesrv = this.#job.context.cluster.client.admin.namesrvAddresses.includes(address)
+    // RocketMQ lists its inner user. The target may have the same name for its own, which cannot log in.
+    const isInner = this.#sources.some(
+      ({ settings }) =>
+        settings.get('innerClientAuthenticationCredentials')?.match(/accessKey"?\s*:\s*"([^"]*)"/)?.[1] ===
+        username,
+    )
+    if (!this.#checksPasswords || known.external || known.status === 'disable' || isNamesrv || isInner)
+      return true
+    return this.#check.checkPassword(address, username, await secret())
+  }
+
   async #copyRights(
     acl: FileAcl,
     { now, address, users }: { now: FileAcl; address: string; users: ReadonlySet<string> },
   ): Promise<void> {
-    const { context, report } = this.#job
+    const { context } = this.#job
     const subjects = new Set(Object.keys({ ...now.rights, ...now.defaultRights }))
     for (const { part, policyType } of RIGHT_KINDS) {
       const known = flatRights(now[part])
@@ -175,27 +272,25 @@ export class UserImport {
         const [subject] = splitRightKey(name)
         const there = entryOf(known, name)
         if (there && permissionTextOf(there) !== permissionTextOf(right))
-          report.addSkipped({
-            what: 'permission',
+          this.#check.fail(
+            'permission',
             name,
-            reason: 'The target has another one, which stays. ternmq acl change replaces it.',
-            isFailure: true,
-          })
+            'The target has another one, which stays. ternmq acl change replaces it.',
+          )
         // A user who differs may lack the Deny of a role, so an Allow could open more than at the source.
         const mayGet = (user: string): boolean =>
           users.has(user) || (right.decision === 'Deny' && entryOf(now.users, user) !== undefined)
         if (there || !(roleOfSubject(subject) ?? mayGet(usernameOf(subject)))) continue
         const put = (): Promise<void> =>
           putRight(context.cluster, address, { name, right, policyType, isNew: !subjects.has(subject) })
-        if (await this.#create('permission', name, put)) subjects.add(subject)
+        if (await this.#create('permission', name, put, right.decision === 'Deny')) subjects.add(subject)
       }
     }
   }
 
   /** Imports ACL 1.0 accounts. Only some RocketMQ releases return their secrets. */
-  async #importAccounts(source: BrokerAddress, masters: readonly BrokerAddress[]): Promise<void> {
+  async #importAccounts(accounts: readonly JsonFields[], masters: readonly BrokerAddress[]): Promise<void> {
     const { context, report } = this.#job
-    const accounts = await this.#accountsOf(source)
     if (accounts.length === 0) return
     for (const { address } of masters) await this.#copyAccounts(accounts, address)
     // Copy to replicas too: ACL 1.0 accounts are not replicated, so the next leader would refuse their clients.
@@ -212,28 +307,33 @@ export class UserImport {
 
   async #copyAccounts(accounts: readonly JsonFields[], address: string): Promise<void> {
     const { context } = this.#job
-    const known = (await plainAclAt(context.cluster, address))?.accounts.map((account) =>
-      account.text('accessKey'),
-    )
+    const known = (await plainAclAt(context.cluster, address))?.accounts
+    this.#check.checkUsers(aclOfAccounts(known ?? []))
     for (const account of accounts) {
       const name = account.text('accessKey')
-      if (known?.includes(name)) continue
+      const there = known?.find((each) => each.text('accessKey') === name)
       const put = (): Promise<unknown> =>
         context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, accountFieldsOf(account))
-      if (!account.optionalText('secretKey')) this.#reportMissing(name, NO_ACCOUNT_SECRET_REASON)
+      if (there) await this.#compareAccount(account, there, address)
+      else if (!account.optionalText('secretKey')) this.#reportMissing(name, NO_ACCOUNT_SECRET_REASON)
       else if (known) await this.#create('user', name, put)
       else this.#reportMissing(name, NO_PLAIN_ACL_REASON)
     }
   }
 
+  async #compareAccount(account: JsonFields, there: JsonFields, address: string): Promise<void> {
+    const name = account.text('accessKey')
+    if (accountTextOf(there) !== accountTextOf(account) && !this.#check.isOwnAdministrator(name))
+      this.#check.fail('user', name, OTHER_ACCOUNT_REASON)
+    else if (this.#checksPasswords)
+      await this.#check.checkPassword(address, name, account.optionalText('secretKey'))
+  }
+
   /** Returns the source's ACL 1.0 accounts, and reports the ACL 1.0 settings that cannot be imported. */
-  async #accountsOf(source: BrokerAddress): Promise<JsonFields[]> {
+  async #accountsOf(source: BrokerAddress, settings: SourceUsers['settings']): Promise<JsonFields[]> {
     const { report, source: cluster } = this.#job
     const plain = await plainAclAt(cluster, source.address)
-    if (
-      !plain &&
-      (await settingsOf({ servers: cluster, address: source.address })).get('aclEnable') === 'true'
-    )
+    if (!plain && settings.get('aclEnable') === 'true')
       report.addSkipped({
         what: 'user',
         name: `accounts of ${source.brokerName}`,
@@ -244,9 +344,18 @@ export class UserImport {
     return plain?.accounts ?? []
   }
 
-  async #create(what: 'user' | 'permission', name: string, put: () => Promise<unknown>): Promise<boolean> {
+  /** @param isLimit whether the target allows more than the source without it */
+  async #create(
+    what: 'user' | 'permission',
+    name: string,
+    put: () => Promise<unknown>,
+    isLimit = false,
+  ): Promise<boolean> {
     const job = this.#job
-    if (!job.options.dryRun && !(await attemptOrReport(job, { what, name }, put))) return false
+    if (!job.options.dryRun && !(await attemptOrReport(job, { what, name }, put))) {
+      this.#check.isExposed ||= isLimit
+      return false
+    }
     if (!this.#created.has(`${what} ${name}`)) job.report.counts[`${what}s`]++
     this.#created.add(`${what} ${name}`)
     return true
@@ -277,6 +386,25 @@ async function plainAclAt(
     accounts: fields.objects('plainAccessConfigs', (each) => each),
     whiteAddresses: fields.texts('globalWhiteAddrs'),
   }
+}
+
+/** Describes ACL 1.0 accounts as users without permissions. */
+function aclOfAccounts(accounts: readonly JsonFields[]): FileAcl {
+  const users = accounts.map((account): [string, FileUser] => [
+    account.text('accessKey'),
+    { type: account.flag('admin', false) ? 'Super' : 'Normal', status: 'enable' },
+  ])
+  return { users: Object.fromEntries(users), rights: {}, defaultRights: {} }
+}
+
+/** Describes all that decides the rights of an ACL 1.0 account. */
+function accountTextOf(account: JsonFields): string {
+  return JSON.stringify([
+    account.flag('admin', false),
+    account.optionalText('whiteRemoteAddress') ?? '',
+    ['defaultTopicPerm', 'defaultGroupPerm'].map((name) => account.optionalText(name) || 'DENY'),
+    ['topicPerms', 'groupPerms'].map((name) => account.texts(name).toSorted()),
+  ])
 }
 
 function accountFieldsOf(account: JsonFields): Record<string, string | boolean | undefined> {
