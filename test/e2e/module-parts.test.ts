@@ -119,6 +119,16 @@ describe('a cluster file with virtual hosts and devices', () => {
     assert.match(await ok('diff file.yaml --prune', await ok('export')), /No differences/)
   })
 
+  it('creates the topic of a stream only on the broker that reads it [sweep]', async (t) => {
+    const [first, { ok, run, system }] = [await start(t, {}), await start(t, {})]
+    await first.ok('queue create log --type stream')
+    await system.addBroker('broker-b')
+    await eventually(async () => assert.match((await run('broker list')).out, /broker-b/))
+    assert.equal((await run('apply file.yaml', await first.ok('export'))).exitCode, 0)
+    assert.match(await ok('export --broker broker-a'), /amq.stream.log/)
+    assert.doesNotMatch(await ok('export --broker broker-b'), /amq.stream.log/)
+  })
+
   it('spares what the broker has created, and counts the delayed messages that --prune deletes', async (t) => {
     const [{ channelOf, ok, run, system }, target] = [await start(t, {}), await start(t, {})]
     const channel = await channelOf('guest:guest')

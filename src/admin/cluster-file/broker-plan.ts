@@ -3,6 +3,7 @@ import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { encodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import { encodeSubscriptionGroupList } from '../../protocol/model/subscription-group-config.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
@@ -47,8 +48,16 @@ interface PlanParts {
   readonly isRepresented?: boolean | undefined
   /** Whether the user has selected only this broker. */
   readonly isChosen: boolean
+  /** Whether the file goes to further masters. Default: false. */
+  readonly isOneOfSeveral?: boolean
   /** For a slave or a NameServer: filters the user and permission changes, the only kinds sent to it. */
   readonly accepts?: (change: Change, username: string) => boolean
+}
+
+/** A stream creates its topic on its own broker. It would never read what producers send to that topic on another. */
+function isLeftToStream({ change, name, what }: Change, { file, isOneOfSeveral }: PlanParts): boolean {
+  const isNew = change === 'create' && what === 'topic' && name.startsWith(PUBLIC_STREAM_PREFIX)
+  return isNew && isOneOfSeveral === true && file.parts.vhosts?.given !== undefined
 }
 
 /** The changes that applying a cluster file makes on one broker. */
@@ -85,7 +94,7 @@ export class BrokerPlan {
     this.#acl = acl
     const applies = (change: Change): boolean => {
       const { what, name } = change
-      if (what === 'topic' || what === 'group') return !this.isUsersOnly
+      if (what === 'topic' || what === 'group') return !this.isUsersOnly && !isLeftToStream(change, parts)
       if (parts.isRepresented) return false
       const username = what === 'user' ? name : holderOf(splitRightKey(name)[0])
       return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)

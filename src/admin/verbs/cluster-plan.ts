@@ -53,7 +53,8 @@ export class ClusterPlan {
     const { plans } = whole
     const isChosen = input.broker !== undefined
     const hashed = await hashedUsersAt(cluster, servers?.masters ?? [])
-    for (const broker of servers?.chosenMasters ?? (await cluster.masters(input)))
+    const masters = servers?.chosenMasters ?? (await cluster.masters(input))
+    for (const broker of masters)
       try {
         const isRepresented = servers?.isReachedViaCatalogue(broker)
         plans.push(
@@ -66,6 +67,7 @@ export class ClusterPlan {
             hashed,
             isRepresented,
             isChosen,
+            isOneOfSeveral: masters.length > 1,
           }),
         )
       } catch (error) {
