@@ -159,7 +159,7 @@ export interface VerbContext {
    */
   readonly connectSource?: (name: string) => Promise<Cluster>
   /** Connects to the cluster as another user. The command must close the client. CLI only. */
-  readonly connectAs?: (other: Credentials) => Promise<Client>
+  readonly connectAs?: (other: Omit<Credentials, 'securityToken'>) => Promise<Client>
 }
 
 /** What a command needs to find and ask brokers. */

@@ -118,8 +118,7 @@ export class TestCli {
           ...(this.host && { host: this.host }),
           ...(this.tls && { tls: this.tls }),
           ...(login?.user && login.password && { accessKey: login.user, secretKey: login.password }),
-          ...(side ? this.sourceCredentials : this.credentials),
-          ...(other && { accessKey: other.accessKey, secretKey: other.secretKey }),
+          ...(other ?? (side ? this.sourceCredentials : this.credentials)),
         })
         const ask = client.admin.ask.bind(client.admin)
         client.admin.ask = async (address, request, options) => {

@@ -80,7 +80,7 @@ export interface CliEnvironment extends Terminal {
     origin: ToolOrigin | undefined,
     side?: 'source',
     login?: Login,
-    other?: Credentials,
+    other?: Omit<Credentials, 'securityToken'>,
   ): Promise<Client>
   /**
    * Tests whether an address is reachable: opens a connection and closes it.

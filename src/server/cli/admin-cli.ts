@@ -120,7 +120,7 @@ function processEnvironment(): CliEnvironment {
         instanceName,
         log: SILENT_LOG,
         ...(tls && { tls }),
-        ...(other ? { accessKey: other.accessKey, secretKey: other.secretKey } : own),
+        ...(other ?? own),
       })
     },
   }

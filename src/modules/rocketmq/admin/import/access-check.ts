@@ -110,24 +110,24 @@ export class AccessCheck {
   checkAllows(now: FileAcl): void {
     for (const part of ['rights', 'defaultRights'] as const)
       for (const [subject, rights] of Object.entries(now[part])) {
-        const isRole = roleOfSubject(subject) !== undefined
-        if (isRole && !this.#known.has(subject)) this.#warned.own.add(subject)
-        // `checkUsers` covers the users that the source does not have.
-        if (
-          isRole
-            ? !this.#known.has(subject)
-            : !this.#current.has(subject) || this.isOwnAdministrator(usernameOf(subject))
-        )
-          continue
+        if (!this.#isOfSource(subject)) continue
         const held = new Set(this.#sources.flatMap((acl) => Object.keys(entryOf(acl[part], subject) ?? {})))
-        for (const [resource, { decision }] of Object.entries(rights))
-          if (
+        const extra = Object.entries(rights).filter(
+          ([resource, { decision }]) =>
             decision === 'Allow' &&
             !held.has(resource) &&
-            ![...held].some((each) => isSameResource(each, resource))
-          )
-            this.fail('permission', `${subject} ${resource}`, EXTRA_ALLOW_REASON)
+            ![...held].some((each) => isSameResource(each, resource)),
+        )
+        for (const [resource] of extra) this.fail('permission', `${subject} ${resource}`, EXTRA_ALLOW_REASON)
       }
+  }
+
+  /** Whether the source decides a subject's Allows. Notes the target's own roles; `checkUsers` covers its other users. */
+  #isOfSource(subject: string): boolean {
+    if (roleOfSubject(subject) === undefined)
+      return this.#current.has(subject) && !this.isOwnAdministrator(usernameOf(subject))
+    if (!this.#known.has(subject)) this.#warned.own.add(subject)
+    return this.#known.has(subject)
   }
 
   /**

@@ -1,4 +1,5 @@
 import { namesrvValueOf } from '../../../../admin/topics/queue-lists.ts'
+import { pushAll } from '../../../../base/lists.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { keyOf } from './broker-pairs.ts'
 import type { ImportJob } from './import-job.ts'
@@ -15,7 +16,7 @@ export async function readSubjects(job: ImportJob): Promise<string[]> {
   for (let page = 0; ; page++) {
     const value = await namesrvValueOf(job.context.cluster, pageKeyOf(job, page))
     if (value === undefined) return subjects
-    subjects.push(...value.split('\n'))
+    pushAll(subjects, value.split('\n'))
   }
 }
 

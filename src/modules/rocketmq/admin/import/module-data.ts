@@ -1,6 +1,7 @@
 import type { BrokerChoice } from '../../../../admin/cluster/cluster.ts'
 import { missingPaths, modulePartsOf } from '../../../../admin/cluster-file/module-parts.ts'
 import { Dialects } from '../../../../admin/dialects/dialects.ts'
+import type { ModuleParts } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { type ImportJob, isTemporary } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'
@@ -44,17 +45,20 @@ export async function reportDefinitions(
   const dialects = new Dialects(context.dialects.all, context.clock, servers.client)
   const atSource = { at: { cluster: servers, dialects, warn: context.warn }, choice: source }
   const atTarget = { at: context, choice: { cluster: options.cluster } }
-  const [one, other] = only.grantsOf ? [atTarget, atSource] : [atSource, atTarget]
+  const [one, other, difference] = only.grantsOf
+    ? [atTarget, atSource, GRANT_REASON]
+    : [atSource, atTarget, DEFINITION_REASON]
+  const isOfUsers = (only.limitsOf ?? only.grantsOf) !== undefined
+  const lackedByOther = async (parts: ModuleParts, held: object): Promise<string[]> =>
+    Object.keys(held).length > 0 ? missingPaths(held, await parts.fetch(other.at, other.choice), '') : []
   for (const parts of await modulePartsOf(context))
     try {
       const held = await parts.fetch(one.at, { ...one.choice, ...only, skipUsers: options.skipUsers })
-      const copied = Object.keys(held).length > 0 ? await parts.fetch(other.at, other.choice) : {}
-      for (const name of missingPaths(held, copied, ''))
-        skip(name, only.grantsOf ? GRANT_REASON : DEFINITION_REASON)
+      for (const name of await lackedByOther(parts, held)) skip(name, difference)
     } catch (error) {
       if (!(error instanceof MqError) || isTemporary(error)) throw error
       // A source that cannot list its definitions is too old to apply them to users with policies.
-      if ((only.limitsOf ?? only.grantsOf) && error.kind === 'notSupported') continue
+      if (isOfUsers && error.kind === 'notSupported') continue
       skip(parts.keys.join(' and '), `They could not be compared with the target: ${error.message}.`)
     }
   return isSame
