@@ -98,7 +98,7 @@ export const stages = [
         ],
         slow(npm('packed', 'test:packed -- --short')),
       ),
-      npm('pages', 'test:deploy -- --short --only pages'),
+      slow(npm('pages', 'test:deploy -- --short --only pages')),
     ],
     [
       unlessPassed(
