@@ -199,7 +199,10 @@ describe('queue move', () => {
     await fill(channel, 'a', 'x')
     const command = 'queue move a --to-exchange amq.topic --routing-key lamps.on --yes'
     await cli.fails(command, /is durable, but the target is not/)
-    await cli.does('topic create lamps', command)
+    await cli.does('topic create lamps')
+    const { error, exitCode } = await cli.run(...command.split(' '))
+    assert.equal(exitCode, 0)
+    assert.match(error, /a Deny .* does not follow the messages: .* only the rights to the new topic apply/)
     assert.deepEqual(await cli.sees('message list lamps', 'body'), ['x'])
   })
 

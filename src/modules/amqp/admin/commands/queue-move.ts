@@ -36,13 +36,18 @@ export function targetOf({ routingKey, toExchange, topic, toQueue, toVhost }: Mo
   return `${target.join(' ')} of vhost ${toVhost}`
 }
 
+/** Says whose rights apply at a target that does not know where the messages came from. */
+function newReadersOf({ toExchange, topic, toVhost, vhost }: MoveInput): string | undefined {
+  if (toVhost !== undefined && toVhost !== vhost) return `in vhost ${toVhost}, only its own rights apply`
+  if (topic === undefined && toExchange !== 'amq.topic') return undefined
+  return 'for Kafka, RocketMQ and MQTT clients, only the rights to the new topic apply'
+}
+
 export async function moveQueue(context: VerbContext, input: MoveInput): Promise<Output> {
   const target = targetOf(input)
   const code = input.topic === undefined ? amqpCalls.TERN_TRANSFER_QUEUE : amqpCalls.TERN_MOVE_QUEUE
-  if (input.toVhost !== undefined && input.toVhost !== input.vhost)
-    context.warn(
-      `a Deny of vhost ${input.vhost} does not follow the messages: in vhost ${input.toVhost}, only its own rights apply`,
-    )
+  const readers = newReadersOf(input)
+  if (readers) context.warn(`a Deny of vhost ${input.vhost} does not follow the messages: ${readers}`)
   const { failure, left, messages: moved } = await inBatches(context, code, input, input)
   if (left > 0 && moved !== input.max && failure === undefined && !context.signal.aborted)
     context.warn(
