@@ -5,6 +5,7 @@
 #
 # It follows the clock, so that the backups of all members are close to one moment, and a restart delays none.
 every=$1
+case $every in '' | 0* | *[!0-9]*) echo "The interval must be a number of seconds, such as 3600, not '$every'" >&2; exit 2 ;; esac
 shift
 # an interrupted backup leaves the earlier ones intact
 trap 'exit 0' TERM INT

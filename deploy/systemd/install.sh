@@ -13,6 +13,7 @@ fail() { echo "$1" >&2; exit 2; }
 
 [ $# -le 1 ] || fail 'Usage: sh install.sh [FOLDER]'
 [ $# = 0 ] || [ -f "$1/broker.conf" ] || fail "$1 has no broker.conf: name the folder with your settings"
+[ $# = 0 ] || [ ! "$1" -ef /etc/ternmq ] || set --
 [ "$(id -u)" = 0 ] || fail 'Run this script as root'
 [ -d $recipe ] || fail 'The units need the package in /opt/ternmq: run npm install --prefix /opt/ternmq first'
 PATH=/usr/local/bin:/usr/bin:/bin command -v node > /dev/null ||

@@ -42,7 +42,7 @@ const ALL_CHANGED = {
     autoCreateTopicEnable: true,
     brokerName: 'a "$(b)": c',
   },
-  secret: { name: 'passwords' },
+  secret: { name: 'passwords', variablesName: 'bucket' },
   tls: { secretName: 'certificate', enforced: true },
   external: {
     enabled: true,
@@ -127,6 +127,8 @@ async function assertChanged(scene: Scene): Promise<string> {
   assert.equal(variables.get('TERNMQ_BROKER_NAME'), 'a "$$(b)": c')
   assert.equal(variables.get('TERNMQ_CATALOGUE_GROUP'), 'a "$$(b)": c')
   assert.equal(changed.statefulSet.spec.template.spec.containers[1]?.command?.at(-1), '86400000')
+  for (const { envFrom } of changed.statefulSet.spec.template.spec.containers)
+    assert.deepEqual(envFrom, [{ secretRef: { name: 'bucket' } }])
   const external = { enabled: true, type: 'NodePort', host: 'node', brokerGroups: 6 }
   const opened = readManifests(await render(scene, 'mq', { external, settings: { catalogueGroup: 'other' } }))
   const nodePorts = opened.external.flatMap(({ spec }) => spec.ports.map(({ nodePort }) => nodePort))

@@ -25,6 +25,7 @@ export interface ContainerSpec {
     readonly value?: string
     readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } }
   }[]
+  readonly envFrom?: readonly object[]
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[]
   readonly startupProbe: Probe
   readonly livenessProbe: Probe

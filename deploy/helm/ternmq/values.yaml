@@ -53,6 +53,8 @@ settings: {}
 secret:
   # A Secret with the key secrets.conf, which deploy/new-secrets.mjs writes. Empty: the name of the release.
   name: ""
+  # A Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID for a bucket. Empty: none.
+  variablesName: ""
 
 tls:
   # A Secret with the keys tls.crt and tls.key. Empty: only gRPC has TLS, with a self-signed certificate.

@@ -50,8 +50,11 @@ export class Supervisor {
   /** Returns why a broker has not caught up with its group on other machines. Undefined if all have. */
   async catchUpProblem(): Promise<string | undefined> {
     const states = await this.#queryStates()
-    const behind = states.find(({ catchUpProblem, plan }) => catchUpProblem && plan.member === undefined)
-    return behind && `${displayNameOf(behind.plan)}: ${behind.catchUpProblem}`
+    // A broker that does not respond has a `problem` only.
+    const behind = states.find(
+      ({ catchUpProblem, plan, problem }) => (problem || catchUpProblem) && plan.member === undefined,
+    )
+    return behind && `${displayNameOf(behind.plan)}: ${behind.problem || behind.catchUpProblem}`
   }
 
   /**

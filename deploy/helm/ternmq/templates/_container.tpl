@@ -11,6 +11,9 @@ env:
   - name: {{ include "ternmq.variable" $name }}
     value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "$" "$$" | quote }}
   {{- end }}
+{{- with .Values.secret.variablesName }}
+envFrom: [{ secretRef: { name: {{ . | quote }} } }]
+{{- end }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
