@@ -136,6 +136,15 @@ describe('a machine', () => {
     assert.match(other.agent?.problem ?? '', /has the name m too/)
   })
 
+  it('runs the members that were added to a single Raft member on a new disk too', async () => {
+    const old = await started({}, RAFT)
+    await old.add('b', 'n0', 'n0-a:40921;n1-b:40921').settle()
+    const machine = new TestMachine(old.log).start({}, RAFT)
+    await machine.settle()
+    assert.deepEqual(machine.summary, ['broker-a/n0 0 ', 'b/n0 1 shard-1'])
+    assert.equal(machine.entry.members.length, 2)
+  })
+
   it('keeps the members of one group in one folder, and adds more with --replicas', async () => {
     const machine = await started({ replicas: '1' })
     await machine.add('b', 'n0').add('b', 'n1', 'n0-a:1;n1-a:2').settle()

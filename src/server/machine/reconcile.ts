@@ -90,9 +90,11 @@ function baselineKeys(
 ): readonly string[] | undefined {
   if (seen.clusterId === next.clusterId && next.revision >= seen.revision) return seen.keys
   const local = members.map(memberKeyOf)
-  const hasNewDisk = wasBlank && seen.clusterId === '' && next.keys.length > 0 && !members.some(isInProcess)
-  const isEqual = local.length === next.keys.length && local.every((key) => next.keys.includes(key))
-  return hasNewDisk || isEqual ? local : undefined
+  const isListed = local.every((key) => next.keys.includes(key))
+  // A broker in this process has opened its store before the machine begins, so `wasBlank` says nothing about it.
+  const mayBeNewDisk = members.some(isInProcess) ? isListed : wasBlank
+  const hasNewDisk = mayBeNewDisk && seen.clusterId === '' && next.keys.length > 0
+  return hasNewDisk || (isListed && local.length === next.keys.length) ? local : undefined
 }
 
 /** Builds a machine's catalogue entry, keeping the fields that cluster operations have written. */

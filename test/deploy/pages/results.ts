@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Result, stdoutOf } from '../programs.ts'
+import { eventually, type Result, stdoutOf } from '../programs.ts'
 import { addressesAt, checkProtocols } from '../protocol-checks.ts'
 import type { Scene } from '../scene.ts'
 import type { Server } from '../server.ts'
@@ -75,5 +75,30 @@ async function checkThreeMachines(
     ...{ user: rootIn(join(folder, 'broker.conf')), ca: join(folder, 'tls/ca.pem') },
     addresses: addressesAt(first.address),
     kafkaBrokers: [first, third].flatMap(({ address }) => [`${address}:9092`, `${address}:9093`]),
+  })
+  if (scene.isShort) return
+  await scene.lab.check('returns from the backup of one server after the loss of all stores', async () => {
+    const count = 'ternmq topic status orders --json'
+    const ends = async (): Promise<number[]> =>
+      JSON.parse(await here.run(count)).map(({ maxOffset }: { maxOffset: number }) => maxOffset)
+    const before = await ends()
+    assert.ok(before.length === 4 && before.some((end) => end > 0), `the ends of the partitions: ${before}`)
+    await third.run('systemctl start ternmq-backup')
+    for (const each of [first, second, third]) {
+      await each.systemd.service('ternmq').kill()
+      await each.run('rm -r /var/lib/ternmq')
+    }
+    const advice = await third.run(
+      'ternmq restore /var/backups/ternmq --store-path-root-dir /var/lib/ternmq',
+      'chown -R ternmq: /var/lib/ternmq',
+    )
+    assert.doesNotMatch(advice, /--shards/)
+    for (const each of [first, second, third]) await each.run('systemctl start ternmq')
+    const secret = String.raw`"$(sed -n 's/.*"secretKey":"\(.*\)"}/\1/p' cluster/broker.conf)"`
+    const recover = 'ternmq cluster recover-catalogue --ignore-absent --yes'
+    await eventually(() => here.run(`TERNMQ_ACCESS_KEY=inner TERNMQ_SECRET_KEY=${secret} ${recover}`))
+    await eventually(() => here.run('ternmq check brokers --expect 6'))
+    await eventually(async () => assert.deepEqual(await ends(), before))
+    return `the partitions end at ${before.join(', ')} again`
   })
 }
