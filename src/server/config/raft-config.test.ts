@@ -64,6 +64,10 @@ describe('the settings of a Raft group', () => {
     assert.deepEqual(memberOf({ brokerIP1: 'mq2' }, '10.0.0.1'), { dLegerSelfId: 'n1' })
     assert.deepEqual(memberOf({ advertisedAddress: 'outer:1' }, 'mq2'), { dLegerSelfId: 'n1' })
     assert.deepEqual(memberOf({ bindAddress: '10.0.0.2' }, 'mq2'), { dLegerSelfId: 'n1' })
+    assert.deepEqual(memberOf({ dLegerPeers: 'n0-mq1.example.com:1;n1-mq11.example.com:1' }, 'mq1'), {
+      dLegerSelfId: 'n0',
+      brokerIP1: 'mq1.example.com',
+    })
     assert.deepEqual(memberOf({}), {})
     assert.deepEqual(memberOf({}, '10.0.0.1', 'mq2'), {})
     assert.deepEqual(memberOf({ dLegerSelfId: 'n2' }, 'mq2'), {})

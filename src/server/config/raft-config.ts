@@ -41,6 +41,7 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
 
 /**
  * Finds this machine in `dLegerPeers`, so that all members can have the same settings file.
+ * A name there can have a domain that the host name lacks.
  * @param ownHosts gives the names and addresses of this machine
  * @returns nothing unless `dLegerSelfId` is empty and exactly one member is here
  */
@@ -50,7 +51,7 @@ export function ownMemberOf(config: Config, ownHosts: () => readonly string[]): 
   const hosts = brokerIP1 === '' ? ownHosts() : [brokerIP1]
   const [own, other] = peerEntriesOf(dLegerPeers)
     .map(([name, address]) => ({ name, host: endpointOf(address).host }))
-    .filter(({ host }) => hosts.includes(host))
+    .filter(({ host }) => hosts.some((each) => host === each || host.startsWith(`${each}.`)))
   if (!own || other) return {}
   // Clients would otherwise get the machine's first address, which can be in another network.
   const isHostOpen = brokerIP1 === '' && advertisedAddress === '' && isWildcard(bindAddress)
