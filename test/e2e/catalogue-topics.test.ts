@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import kafkajs from 'kafkajs'
+import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
 import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
@@ -141,6 +142,23 @@ describe('topics in a catalogue', () => {
       'plain',
       'read',
     ])
+  })
+
+  it('have no complete status while a broker group is in no route [sweep]', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
+    const { cli } = cluster
+    await cli.json('topic', 'create', 'orders', '--queues', '1')
+    await eventually(async () => assert.match((await cli.run('topic', 'status', 'orders')).out, /^b +0 +1 /m))
+    const { readableBrokersOf } = Cluster.prototype
+    t.mock.method(Cluster.prototype, 'readableBrokersOf', async function (this: Cluster, topic: string) {
+      return (await readableBrokersOf.call(this, topic)).filter(({ brokerName }) => brokerName !== 'b')
+    })
+    await eventually(() =>
+      cli.run('topic', 'status', 'orders').then(({ error, exitCode }) => {
+        assert.match(error, /not complete: it lacks b\./)
+        assert.equal(exitCode, 1)
+      }),
+    )
   })
 
   it('have a key in the same partition for Kafka clients and the command line [sweep]', async (t) => {

@@ -385,27 +385,30 @@ const statusVerb = verb('topic', 'status', {
   },
   async run(context, { topic }) {
     const { cluster, clock } = context
-    const { items, failure } = await listOfAll(
-      context,
-      await cluster.readableBrokersOf(topic),
-      async ({ address }) => {
-        const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
-        const map = (await partitionsAt(cluster, address, topic))?.map
-        return Array.from(decodeTopicStats(body).offsetTable, ([{ brokerName, queueId }, offsets]): Row => {
-          const { minOffset, maxOffset, lastUpdateTimestamp } = offsets
-          return {
-            broker: brokerName,
-            queue: queueId,
-            ...(map && map.groups.length > 1 && { partition: map.partitionOf(brokerName, queueId) }),
-            minOffset,
-            maxOffset,
-            messages: maxOffset - minOffset,
-            ...timeCells('lastStored', lastUpdateTimestamp, clock),
-          }
-        })
-      },
-    )
-    return { ...table(items.toSorted(byBrokerAndQueue)), failure }
+    const brokers = await cluster.readableBrokersOf(topic)
+    const groups = new Set<string>()
+    const { items, failure } = await listOfAll(context, brokers, async ({ address }) => {
+      const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+      const map = (await partitionsAt(cluster, address, topic))?.map
+      for (const group of map?.groups ?? []) groups.add(group)
+      return Array.from(decodeTopicStats(body).offsetTable, ([{ brokerName, queueId }, offsets]): Row => {
+        const { minOffset, maxOffset, lastUpdateTimestamp } = offsets
+        return {
+          broker: brokerName,
+          queue: queueId,
+          ...(map && map.groups.length > 1 && { partition: map.partitionOf(brokerName, queueId) }),
+          minOffset,
+          maxOffset,
+          messages: maxOffset - minOffset,
+          ...timeCells('lastStored', lastUpdateTimestamp, clock),
+        }
+      })
+    })
+    // A broker group that has had no leader since the NameServers started is in no route.
+    const missing = [...groups].filter((group) => !brokers.some(({ brokerName }) => brokerName === group))
+    const lack =
+      missing.length > 0 ? `The result is not complete: it lacks ${missing.join(', ')}.` : undefined
+    return { ...table(items.toSorted(byBrokerAndQueue)), failure: failure ?? lack }
   },
 })
 
