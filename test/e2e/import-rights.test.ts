@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
+import { UserImport } from '#ternmq/modules/rocketmq/admin/import/user-import.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
@@ -93,6 +94,27 @@ describe('the rights check of an import', () => {
     await imports([], 0, '--skip-users')
     await target.does('acl update-user eve --status disable')
     await imports([], 0)
+  })
+
+  it('compares the password of a new user in the later passes of --follow [sweep]', async (t) => {
+    const { source, target, imports } = await start(t)
+    await target.does('acl create-user app --password of-the-target')
+    const { run } = UserImport.prototype
+    let passes = 0
+    t.mock.method(
+      UserImport.prototype,
+      'run',
+      async function (this: UserImport, pairs: Parameters<typeof run>[0]) {
+        if (++passes === 1) return run.call(this, pairs)
+        await source.does(
+          'acl create-user app --password of-the-source',
+          'acl grant User:app Topic:payroll Sub',
+        )
+        return run.call(this, pairs, false)
+      },
+    )
+    await imports(['user app'], 1)
+    assert.doesNotMatch((await target.run('acl', 'list')).out, /payroll/)
   })
 
   it("fails for RabbitMQ's permissions and MQTT rules that only the target has [sweep]", async (t) => {

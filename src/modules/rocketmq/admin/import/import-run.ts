@@ -27,7 +27,8 @@ const closingTexts = {
   moving: 'The source is still in use. Stop its producers and consumers, and run the import again.',
   followed:
     'Stop the clients of the source, and run the import once without --follow: that takes the pending delays.',
-  failed: 'The import copies no messages while the target allows more than the source.',
+  failed:
+    'The import copies no further messages while the target allows more than the source. Those that it has copied stay readable there.',
   interrupted: `Interrupted. ${RESUME_HINT}`,
   replaced: 'Another import into this target has begun, so this one has stopped.',
 } as const

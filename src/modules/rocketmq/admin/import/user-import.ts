@@ -80,7 +80,8 @@ export class UserImport {
   #isFromTernmq = false
   #check: AccessCheck
   #sources: SourceUsers[] = []
-  #checksPasswords = true
+  /** The users whose passwords a broker of the target has accepted, as `address username`. */
+  readonly #verified = new Set<string>()
 
   constructor(job: ImportJob) {
     this.#job = job
@@ -89,14 +90,15 @@ export class UserImport {
 
   /**
    * Copies the users and permissions from the source to the target.
-   * @param checksPasswords costs a login at the target and an audited read at the source for each user
+   * @param rechecksPasswords whether known users are checked again, which costs a login at the target and an audited
+   * read at the source for each
    * @returns whether messages may be copied, because the target shows them to nobody whom the source refuses
    * @throws ClientError
    */
-  async run(pairs: BrokerPairs, checksPasswords = true): Promise<boolean> {
+  async run(pairs: BrokerPairs, rechecksPasswords = true): Promise<boolean> {
     const job = this.#job
     if (job.options.skipUsers) return true
-    this.#checksPasswords = checksPasswords
+    if (rechecksPasswords) this.#verified.clear()
     const all = {
       what: 'user',
       name: `all of ${pairs.sources.map(({ brokerName }) => brokerName).join(', ')}`,
@@ -255,9 +257,19 @@ export class UserImport {
         settings.get('innerClientAuthenticationCredentials')?.match(/accessKey"?\s*:\s*"([^"]*)"/)?.[1] ===
         username,
     )
-    if (!this.#checksPasswords || known.external || known.status === 'disable' || isNamesrv || isInner)
-      return true
-    return this.#check.checkPassword(address, username, await secret())
+    if (known.external || known.status === 'disable' || isNamesrv || isInner) return true
+    return this.#verifyPassword(address, username, secret)
+  }
+
+  async #verifyPassword(
+    address: string,
+    username: string,
+    secret: () => Promise<string | undefined>,
+  ): Promise<boolean> {
+    const key = `${address} ${username}`
+    if (this.#verified.has(key)) return true
+    if (await this.#check.checkPassword(address, username, await secret())) this.#verified.add(key)
+    return this.#verified.has(key)
   }
 
   async #copyRights(
@@ -325,8 +337,7 @@ export class UserImport {
     const name = account.text('accessKey')
     if (accountTextOf(there) !== accountTextOf(account) && !this.#check.isOwnAdministrator(name))
       this.#check.fail('user', name, OTHER_ACCOUNT_REASON)
-    else if (this.#checksPasswords)
-      await this.#check.checkPassword(address, name, account.optionalText('secretKey'))
+    else await this.#verifyPassword(address, name, async () => account.optionalText('secretKey'))
   }
 
   /** Returns the source's ACL 1.0 accounts, and reports the ACL 1.0 settings that cannot be imported. */
