@@ -62,7 +62,8 @@ export const stages = [
   [[slow({ name: 'test', command: 'npm test' })]],
   [
     [
-      slow(suite('sweeps', 'test:sweeps -- --short')),
+      // shares the two cores with the other lane and the simulation
+      { ...suite('sweeps', 'test:sweeps -- --short'), minutesMax: 45 },
       suite('amqp', 'test:amqp -- --short'),
       suite('mqtt', 'test:mqtt'),
       slow(suite('upgrade', 'test:upgrade')),
