@@ -179,7 +179,7 @@ export const promises: Checks = {
     assert.equal(await visitor.page.getByLabel('Tags').inputValue(), 'created')
     assert.match(await visitor.page.getByLabel('From').inputValue(), /^2001-09-0/)
     await visitor.visit('topic?name=no-such-topic')
-    await visitor.page.getByRole('alert').waitFor()
+    await visitor.page.getByRole('region', { name: 'Queues' }).getByRole('alert').waitFor()
     await visitor.page.getByRole('button', { name: 'Delete' }).waitFor({ state: 'detached' })
   },
 
