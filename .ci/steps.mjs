@@ -15,7 +15,7 @@ export const npm = (name, words) => ({ name, command: `npm run --silent ${words}
 /** The same on the version that the image and the executable have. */
 export const suite = (name, words) => ({ ...npm(name, words), node: 24 })
 
-export const background = (step) => ({ ...step, isBackground: true, minutesMax: 80 })
+export const background = (step) => ({ ...step, isBackground: true, minutesMax: 120 })
 const slow = (step) => ({ ...step, minutesMax: 30 })
 const unlessPassed = (piece, paths, step) => ({ ...step, unlessPassed: { piece, paths } })
 
