@@ -9,7 +9,7 @@ import { type Command, stdoutOf } from './programs.ts'
 
 type MachineOptions = Pick<ContainerOptions, 'hostName' | 'mounts' | 'network' | 'root'>
 
-/** Stands in for systemd. It runs a unit as its user, with only its own folders writable, and does not restart it. */
+/** A mock of systemd. It runs a unit as the unit's user, lets it write only to its own folders, and never restarts it. */
 export class Systemd {
   readonly #lab: Lab
   readonly #machine: MachineOptions

@@ -54,8 +54,8 @@ export function ownMemberOf(config: Config, ownHosts: () => readonly string[]): 
     .filter(({ host }) => hosts.some((each) => host === each || host.startsWith(`${each}.`)))
   if (!own || other) return {}
   // Clients would otherwise get the machine's first address, which can be in another network.
-  const isHostOpen = brokerIP1 === '' && advertisedAddress === '' && isWildcard(bindAddress)
-  return { dLegerSelfId: own.name, ...(isHostOpen && { brokerIP1: own.host }) }
+  const needsHost = brokerIP1 === '' && advertisedAddress === '' && isWildcard(bindAddress)
+  return { dLegerSelfId: own.name, ...(needsHost && { brokerIP1: own.host }) }
 }
 
 /** @throws MqError badSetting if authentication is on without `haSecret`, which encrypts a Raft group's users */
