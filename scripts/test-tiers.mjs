@@ -22,7 +22,6 @@ const LONGEST = [
   'test/e2e/amqp/move-faults.sweep',
   'test/e2e/machines.sweep',
   'test/e2e/raft-hand-over',
-  'test/e2e/replicas.sweep',
   'test/e2e/request-memory/request-memory.sweep',
   'test/e2e/scaling',
   'test/simulation/catalogue/broken-link.sweep',
