@@ -179,8 +179,10 @@ export const promises: Checks = {
     assert.equal(await visitor.page.getByLabel('Tags').inputValue(), 'created')
     assert.match(await visitor.page.getByLabel('From').inputValue(), /^2001-09-0/)
     await visitor.visit('topic?name=no-such-topic')
-    await visitor.page.getByRole('region', { name: 'Queues' }).getByRole('alert').waitFor()
+    // The panels can show the error too, until the page knows that the topic is missing and drops them.
+    await visitor.page.getByRole('alert').first().waitFor()
     await visitor.page.getByRole('button', { name: 'Delete' }).waitFor({ state: 'detached' })
+    assert.match(await visitor.page.getByRole('alert').innerText(), /no-such-topic/)
   },
 
   async 'no-change-by-create'({ visitor }) {
