@@ -2,6 +2,7 @@ import { createRequire } from 'node:module'
 import { errnoOf, messageOf } from '../../errors.ts'
 import { loadOptionalPackage } from './installed-package.ts'
 import { decodePlainLz4, lz4Frames } from './lz4-frame.ts'
+import { ZstdDecoder, type ZstdStream } from './zstd-decoder.ts'
 import { zstdFrames, zstdStatedBytes } from './zstd-frame.ts'
 import { zstdPackage } from './zstd-package.ts'
 
@@ -51,6 +52,7 @@ interface SnappyPackage {
 }
 
 interface ZlibWithZstd {
+  readonly ZstdDecompress: new () => ZstdStream
   zstdCompressSync(bytes: Buffer, options: { readonly params: Record<number, number> }): Buffer
   zstdDecompressSync(bytes: Buffer, options: { readonly maxOutputLength: number }): Buffer
 }
@@ -110,6 +112,7 @@ function zstdCodec(): OptionalCodec | undefined {
   const zlib: object = createRequire(import.meta.url)('node:zlib')
   if (!hasZstd(zlib)) return zstdOfPackage()
   const { zstdCompressSync, zstdDecompressSync } = zlib
+  const decoder = new ZstdDecoder(() => new zlib.ZstdDecompress())
   return {
     compress: (bytes, level = ZSTD_LEVEL) =>
       // node:zlib ignores a parameter with the value -1
@@ -117,6 +120,7 @@ function zstdCodec(): OptionalCodec | undefined {
     decompress: frameByFrame(zstdFrames, (bytes, maxOutputLength) =>
       zstdDecompressSync(bytes, { maxOutputLength }),
     ),
+    decompressInto: (bytes, target) => decoder.decompressInto(bytes, target),
   }
 }
 
