@@ -36,12 +36,14 @@ export function answerSupervisor(servers: ProcessServers): void {
     if (message !== READINESS_QUERY) return servers.update(message)
     const { system } = servers
     const isLeader = system.broker?.role.isSlave === false
+    const registrations = system.broker?.registrations() ?? []
     const cpu = process.cpuUsage()
     const usage = { cpuUs: cpu.user + cpu.system, residentBytes: process.memoryUsage.rss() }
     void sendToSupervisor({
       problem: problemOf(system) ?? '',
       catchUpProblem: catchUpProblem(system.broker),
       isLeader,
+      isUnregistered: registrations.length > 0 && !registrations.some(({ isRegistered }) => isRegistered),
       isWaiting: system.isWaitingForCatalogue,
       usage,
     })

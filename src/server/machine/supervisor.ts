@@ -7,6 +7,8 @@ import { BrokerProcess, type BrokerProcessParts } from './broker-process.ts'
 const READY_MS_MAX = 30_000
 const READY_POLL_MS = 50
 
+type PlannedState = BrokerState & { readonly plan: BrokerPlan }
+
 /** Runs a machine's shards and Raft members as child processes, since one broker uses only one event loop. */
 export class Supervisor {
   readonly #parts: BrokerProcessParts
@@ -35,16 +37,7 @@ export class Supervisor {
 
   /** Returns why some shards or Raft groups are not ready for clients. Undefined if all are. */
   async problem(): Promise<string | undefined> {
-    const states = await this.#queryStates()
-    // A Raft group with a ready leader is usable, even if some members are not.
-    const led = new Set(
-      states.filter(({ isLeader, problem }) => isLeader && problem === '').map(({ plan }) => plan.shard),
-    )
-    const problems = states.flatMap(({ plan, problem }) => {
-      const text = problem || (plan.member === undefined ? '' : 'not the leader')
-      return text === '' || led.has(plan.shard) ? [] : [`${displayNameOf(plan)}: ${text}`]
-    })
-    return problems.length === 0 ? undefined : problems.join('; ')
+    return problemOfAll(await this.#queryStates())
   }
 
   /** Returns why a broker has not caught up with its group on other machines. Undefined if all have. */
@@ -97,7 +90,14 @@ export class Supervisor {
    * @returns the problem if that takes too long
    */
   async untilLeaders(): Promise<string | undefined> {
-    const problem = await this.#pollUntilReady(() => this.problem())
+    const problem = await this.#pollUntilReady(async () => {
+      const states = await this.#queryStates()
+      // A member counts as ready once it has registered as a follower, but clients need it in the routes as the leader.
+      const unlisted = states.find(({ isLeader, isUnregistered }) => isLeader && isUnregistered)
+      return (
+        problemOfAll(states) ?? (unlisted && `${displayNameOf(unlisted.plan)}: not registered as the leader`)
+      )
+    })
     return problem && `there is no leader after ${READY_MS_MAX / 1000} s (${problem}). Run ternmq doctor`
   }
 
@@ -122,7 +122,7 @@ export class Supervisor {
     await Promise.all([...this.#brokers.values(), ...this.#stoppingBrokers].map((broker) => broker.stop()))
   }
 
-  #queryStates(): Promise<(BrokerState & { readonly plan: BrokerPlan })[]> {
+  #queryStates(): Promise<PlannedState[]> {
     return Promise.all(
       [...this.#brokers.values()].map(async (broker) => ({
         ...(await broker.queryReadiness()),
@@ -134,7 +134,7 @@ export class Supervisor {
   async #pollUntilReady(problemOf: () => Promise<string | undefined>): Promise<string | undefined> {
     const { clock } = this.#parts
     const untilMs = clock.monoMs() + READY_MS_MAX
-    // Readiness must be seen twice in a row, because a broker registers just after it begins to serve.
+    // Readiness must be seen twice in a row, because a broker that has waited for the catalogue registers afterwards.
     for (let wasReady = false; ; ) {
       const problem = await problemOf()
       if (problem === undefined ? wasReady : clock.monoMs() > untilMs) return problem
@@ -142,6 +142,18 @@ export class Supervisor {
       await new Promise<void>((resolve) => clock.after(READY_POLL_MS, resolve))
     }
   }
+}
+
+function problemOfAll(states: readonly PlannedState[]): string | undefined {
+  // A Raft group with a ready leader is usable, even if some members are not.
+  const led = new Set(
+    states.filter(({ isLeader, problem }) => isLeader && problem === '').map(({ plan }) => plan.shard),
+  )
+  const problems = states.flatMap(({ plan, problem }) => {
+    const text = problem || (plan.member === undefined ? '' : 'not the leader')
+    return text === '' || led.has(plan.shard) ? [] : [`${displayNameOf(plan)}: ${text}`]
+  })
+  return problems.length === 0 ? undefined : problems.join('; ')
 }
 
 function displayNameOf({ isAssigned, member, settings, shard }: BrokerPlan): string {

@@ -35,6 +35,8 @@ export interface BrokerState {
   readonly catchUpProblem?: string | undefined
   /** Whether the broker is a master, or the leader of its Raft group. */
   readonly isLeader: boolean
+  /** Whether no NameServer has the broker in its current role. False if none is set. */
+  readonly isUnregistered?: boolean
   /** Whether the broker is still waiting for the catalogue, or registering its topics afterwards. */
   readonly isWaiting?: boolean
   /** The process's CPU and memory use, for `ternmq bench --capacity`. Only in answers to `READINESS_QUERY`. */
