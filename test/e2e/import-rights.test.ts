@@ -7,6 +7,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { UserImport } from '#ternmq/modules/rocketmq/admin/import/user-import.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { eventually } from '../harness/eventually.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 import type { Imported } from './import-pair.ts'
@@ -115,6 +116,45 @@ describe('the rights check of an import', () => {
     )
     await imports(['user app'], 1)
     assert.doesNotMatch((await target.run('acl', 'list')).out, /payroll/)
+  })
+
+  /** Starts `--follow` with the user `bob`, and waits for the first message. */
+  async function follow(t: TestContext) {
+    const { source, sourceSystem, target } = await start(t)
+    await source.does('acl create-user bob --password bob-secret', 'acl grant User:bob Topic:* Sub')
+    const following = target.run('import', sourceSystem.namesrv, '--follow')
+    t.after(() => target.interruption.abort())
+    const arrives = (topic: string): Promise<void> =>
+      eventually(async () => assert.deepEqual(await target.sees(`topic status ${topic}`, 'maxOffset'), ['1']))
+    await arrives('payroll')
+    return { source, target, following, arrives }
+  }
+
+  it('takes the Deny of a new topic before its messages, and checks again when --follow ends [sweep]', async (t) => {
+    const { source, target, following, arrives } = await follow(t)
+    await source.does(
+      'acl grant User:bob Topic:bonus Sub --decision Deny',
+      'topic create bonus --queues 1',
+      'message send bonus secret',
+    )
+    await arrives('bonus')
+    assert.match((await target.run('acl', 'list')).out, /Topic:bonus.*Deny/)
+    await source.does('acl delete-user bob --yes')
+    target.interruption.abort()
+    const { exitCode, out } = await following
+    assert.match(out, /user bob: The source no longer has it/)
+    assert.equal(exitCode, 1)
+  })
+
+  it('copies no messages of a new topic after a withdrawal during --follow [sweep]', async (t) => {
+    const { source, target, following } = await follow(t)
+    await source.does(
+      'acl revoke User:bob --yes',
+      'topic create bonus --queues 1',
+      'message send bonus secret',
+    )
+    assert.equal((await following).exitCode, 1)
+    assert.deepEqual(await target.sees('topic status bonus', 'maxOffset'), ['0'])
   })
 
   it("fails for RabbitMQ's permissions and MQTT rules that only the target has [sweep]", async (t) => {

@@ -78,10 +78,10 @@ export class ImportRun {
   /** Runs one attempt of the import. @returns undefined if it was interrupted */
   async #runSession(): Promise<Output | undefined> {
     const { context, options } = this.#job
-    const session = await ImportSession.begin(this.#job)
+    const session = await ImportSession.begin(this.#job, (pairs) => this.#users.run(pairs, false))
     this.#hasBegun = true
     const state = options.follow ? await this.#follow(session) : await this.#copyUntilDone(session)
-    return context.signal.aborted ? undefined : this.#finalOutput(state)
+    return context.signal.aborted && state !== 'failed' ? undefined : this.#finalOutput(state)
   }
 
   #finalOutput(state: keyof typeof closingTexts): Output {
@@ -121,6 +121,7 @@ export class ImportRun {
       round = await session.copyRound()
     }
     if (context.signal.aborted) return 'interrupted'
+    if (session.isBlocked) return this.#stopBeforeMessages(session)
     const connected = await session.reportLeftBehind()
     await session.importDelays(connected)
     // This round copies the timers that the source has delivered in the meantime.
@@ -129,11 +130,15 @@ export class ImportRun {
     for (const name of round.open)
       report.addSkipped({ what: 'transactions', name, reason: OPEN_TRANSACTION_REASON })
     if (options.dryRun) return 'dryRun'
-    // The source may have withdrawn rights during a long copy.
-    if (report.counts.messages + report.counts.delays > 0 && !(await this.#users.run(session.pairs)))
-      return 'failed'
+    if (await this.#isExposedAfterCopy(session)) return 'failed'
     if (this.#needsAnotherRound(round) || connected.length > 0) return 'moving'
     return report.isComplete ? 'complete' : 'partial'
+  }
+
+  /** Checks the users again, because the source may have withdrawn rights during a long copy. */
+  async #isExposedAfterCopy({ isBlocked, pairs }: ImportSession): Promise<boolean> {
+    const { delays, messages } = this.#job.report.counts
+    return isBlocked || (messages + delays > 0 && !(await this.#users.run(pairs)))
   }
 
   /** Creates the topics, so that a following `apply` does not lay out their queues, and lists all else that is to do. */
@@ -161,6 +166,7 @@ export class ImportRun {
       }
       const beginMs = clock.monoMs()
       const round = await session.copyRound()
+      if (session.isBlocked) return this.#stopBeforeMessages(session)
       if (signal.aborted) break
       const lagMs = Math.round(clock.monoMs() - beginMs)
       if (!this.#lastStatus) await session.reportLeftBehind()
@@ -169,7 +175,8 @@ export class ImportRun {
       this.#printStatus(state, lagMs)
       if (state !== 'behind') await pause(context, PAUSE_MS)
     }
-    return 'followed'
+    // Rights that the source has withdrawn since the last check would go unnoticed until the next run.
+    return (await this.#users.run(session.pairs, false)) ? 'followed' : 'failed'
   }
 
   #printStatus(state: keyof typeof followTexts, lagMs: number): void {

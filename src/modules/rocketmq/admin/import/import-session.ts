@@ -25,33 +25,43 @@ export interface RoundResult {
   readonly open: readonly string[]
 }
 
+/** Imports the users. @returns whether messages may be copied */
+type UserCheck = (pairs: BrokerPairs) => Promise<boolean>
+
 /**
  * One attempt of an import, which starts by reading its progress from the target. After any error a new session must
  * begin, because what the target has stored is unknown. All methods throw ClientError.
  */
 export class ImportSession {
   readonly pairs: BrokerPairs
+  /** Whether the check before the messages of a new topic has failed. No messages are copied then. */
+  isBlocked = false
   readonly #job: ImportJob
+  readonly #checkUsers: UserCheck
+  /** The source's topics at the last check of the users, or earlier. */
+  #checkedTopics: ReadonlySet<string> = new Set()
   readonly #brokers: BrokerImport[] = []
   readonly #partitions: PartitionImport
   #sources: readonly SourceBroker[] = []
   #selection: ImportSelection
   #hasQueueLists = false
 
-  private constructor(job: ImportJob, pairs: BrokerPairs) {
+  private constructor(job: ImportJob, pairs: BrokerPairs, checkUsers: UserCheck) {
+    this.#checkUsers = checkUsers
     this.#job = job
     this.pairs = pairs
     this.#partitions = new PartitionImport(job, this.#brokers)
     this.#selection = new ImportSelection(job.options, [])
   }
 
-  static async begin(job: ImportJob): Promise<ImportSession> {
+  static async begin(job: ImportJob, checkUsers: UserCheck): Promise<ImportSession> {
     const pairs = await brokerPairsOf(job)
-    const session = new ImportSession(job, pairs)
+    const session = new ImportSession(job, pairs, checkUsers)
     const targets = pairs.targets.map((broker) => new TargetBroker(job.context.cluster, broker))
     // Before any change, check that all targets support imports and that the selected names exist.
     await Promise.all(targets.map((target) => target.progress([])))
     await session.#readSources()
+    session.#checkedTopics = session.#sourceTopics
     if (job.accepted.size === 0) session.#selection.check()
     job.report.brokers = pairs.names
     job.report.resetForNewSession()
@@ -74,6 +84,12 @@ export class ImportSession {
   async copyRound(): Promise<RoundResult> {
     const { context, options, report } = this.#job
     await this.copyTables()
+    // A topic can be as new as the Deny that protects it, so that must reach the target before its messages.
+    const topics = this.#sourceTopics
+    if (!options.dryRun && [...topics].some((topic) => !this.#checkedTopics.has(topic)))
+      this.isBlocked ||= !(await this.#checkUsers(this.pairs))
+    this.#checkedTopics = topics
+    if (this.isBlocked) return { messages: 0, offsets: 0, open: [] }
     const behind = this.#brokers.reduce((sum, broker) => sum + broker.remainingCount, 0)
     const before = options.dryRun ? 0 : report.counts.messages
     if (options.dryRun) report.counts.messages = behind
@@ -143,6 +159,10 @@ export class ImportSession {
     const { options, source } = this.#job
     this.#sources = await Promise.all(this.pairs.sources.map((broker) => readSource(source, broker)))
     this.#selection = new ImportSelection(options, this.#sources)
+  }
+
+  get #sourceTopics(): Set<string> {
+    return new Set(this.#sources.flatMap(({ held }) => Object.keys(held.topics)))
   }
 
   #sourcesOf({ target }: BrokerImport): SourceBroker[] {
