@@ -129,6 +129,26 @@ describe('a cluster file with virtual hosts and devices', () => {
     assert.doesNotMatch(await ok('export --broker broker-b'), /amq.stream.log/)
   })
 
+  it('gives the topic of a new stream its settings in one apply to several brokers [sweep]', async (t) => {
+    const { ok, run, system } = await start(t, {})
+    await system.addBroker('broker-b')
+    await eventually(async () => assert.match((await run('broker list')).out, /broker-b/))
+    const topics = `
+topics:
+  amq%stream%app%log: { readQueues: 1, writeQueues: 1, kafka: { max.message.bytes: 5000 } }
+groups:
+  audit: { unreadable: [amq%stream%app%log] }
+`
+    await ok('apply file.yaml', `${topics}vhosts: { /: { queues: { app.log: { type: stream } } } }`)
+    assert.match(await ok('diff file.yaml'), /No differences/)
+    assert.match(await ok('diff file.yaml', topics), /No differences/)
+    const exported = await ok('export --broker broker-a')
+    assert.match(exported, /max.message.bytes: \W?5000/)
+    assert.match(exported, /unreadable:\W+amq%stream/)
+    assert.match(exported, /retention.ms: \W?-1/, 'the stream still keeps its messages')
+    assert.doesNotMatch(await ok('export --broker broker-b'), /amq.stream/)
+  })
+
   it('spares what the broker has created, and counts the delayed messages that --prune deletes', async (t) => {
     const [{ channelOf, ok, run, system }, target] = [await start(t, {}), await start(t, {})]
     const channel = await channelOf('guest:guest')

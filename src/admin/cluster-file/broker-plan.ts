@@ -3,7 +3,6 @@ import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { encodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import { encodeSubscriptionGroupList } from '../../protocol/model/subscription-group-config.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
@@ -48,16 +47,21 @@ interface PlanParts {
   readonly isRepresented?: boolean | undefined
   /** Whether the user has selected only this broker. */
   readonly isChosen: boolean
-  /** Whether the file goes to further masters. Default: false. */
-  readonly isOneOfSeveral?: boolean
+  /** Topics that the file does not create on this broker. Default: none. */
+  readonly leftTopics?: ReadonlySet<string>
   /** For a slave or a NameServer: filters the user and permission changes, the only kinds sent to it. */
   readonly accepts?: (change: Change, username: string) => boolean
 }
 
-/** A stream creates its topic on its own broker. It would never read what producers send to that topic on another. */
-function isLeftToStream({ change, name, what }: Change, { file, isOneOfSeveral }: PlanParts): boolean {
-  const isNew = change === 'create' && what === 'topic' && name.startsWith(PUBLIC_STREAM_PREFIX)
-  return isNew && isOneOfSeveral === true && file.parts.vhosts?.given !== undefined
+/** Leaves out topics, and what consumer groups have for them. */
+function withoutTopics(file: ClusterFile, isLeft: (topic: string) => boolean): ClusterFile {
+  const others = <Entry>(all: ByName<Entry>): ByName<Entry> =>
+    Object.fromEntries(Object.entries(all).filter(([topic]) => !isLeft(topic)))
+  const groups = Object.entries(file.groups).map(([name, group]) => [
+    name,
+    { ...group, unreadable: group.unreadable.filter((topic) => !isLeft(topic)), modes: others(group.modes) },
+  ])
+  return { ...file, topics: others(file.topics), groups: Object.fromEntries(groups) }
 }
 
 /** The changes that applying a cluster file makes on one broker. */
@@ -94,7 +98,7 @@ export class BrokerPlan {
     this.#acl = acl
     const applies = (change: Change): boolean => {
       const { what, name } = change
-      if (what === 'topic' || what === 'group') return !this.isUsersOnly && !isLeftToStream(change, parts)
+      if (what === 'topic' || what === 'group') return !this.isUsersOnly
       if (parts.isRepresented) return false
       const username = what === 'user' ? name : holderOf(splitRightKey(name)[0])
       return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)
@@ -164,7 +168,9 @@ export class BrokerPlan {
     const foreign = [...parts.hashed].filter((name) => !entryOf(acl?.users, name))
     const assumed = foreign.map((name) => [name, { type: 'Normal', status: 'enable' }] as const)
     const known = acl && { ...acl, users: { ...acl.users, ...Object.fromEntries(assumed) } }
-    const read = file.of(held, known, parts.rules.prune)
+    const isAbsent = (name: string): boolean =>
+      parts.leftTopics?.has(name) === true && !held.configs.has(name)
+    const read = withoutTopics(file.of(held, known, parts.rules.prune), isAbsent)
     const topics =
       parts.isChosen || parts.accepts
         ? read.topics
@@ -177,6 +183,29 @@ export class BrokerPlan {
   /** Builds a plan with only the user and permission changes, for a slave or a NameServer. */
   forUsersOf(broker: BrokerAddress, accepts: NonNullable<PlanParts['accepts']>): Promise<BrokerPlan> {
     return BrokerPlan.of({ ...this.#parts, broker, accepts, isRepresented: false }, this.#current)
+  }
+
+  hasTopic(name: string): boolean {
+    return this.#current.configs.has(name)
+  }
+
+  /** Names of the topics that the plan creates. */
+  get newTopics(): string[] {
+    return this.#changedNames('topic', 'create')
+  }
+
+  /** Builds the same plan without the creation of these topics. */
+  leaving(leftTopics: ReadonlySet<string>): Promise<BrokerPlan> {
+    return BrokerPlan.of({ ...this.#parts, leftTopics }, this.#current)
+  }
+
+  /** Builds a plan with the changes to topics and groups that remain after `apply`. */
+  remainder(): Promise<BrokerPlan> {
+    return BrokerPlan.of({
+      ...this.#parts,
+      isRepresented: true,
+      rules: { ...this.#parts.rules, prune: false },
+    })
   }
 
   /** Users whose password in the file is ignored, because brokers do not return passwords for comparison. */

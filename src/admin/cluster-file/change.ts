@@ -22,5 +22,7 @@ export interface ModuleChange extends Change {
   readonly entry?: YamlValue | undefined
   /** How many messages the change deletes. */
   readonly messages?: number | undefined
+  /** The topic that the change creates for a stream. */
+  readonly streamTopic?: string | undefined
   apply(): Promise<unknown>
 }

@@ -1,6 +1,7 @@
 import { topicAttributeRules } from '../../protocol/model/attributes.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import { isKeptIfOmitted } from '../../protocol/model/kafka-settings.ts'
+import { PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import { permissionOf } from '../../protocol/model/permission.ts'
 import {
   longerRetention,
@@ -86,6 +87,9 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
   const queues = (key: 'readQueues' | 'writeQueues', min: number): number =>
     known && !fields[key].given ? known[key] : fields[key].integer({ min, max: TOPIC_QUEUES_MAX })
   const settings = readSettings(fields, rules)
+  // A stream sets the retention of its topic. Without it, the broker's default would delete the stream's messages.
+  const isOfStream = ([key]: readonly [string, string]): boolean =>
+    name.startsWith(PUBLIC_STREAM_PREFIX) && key.startsWith('retention.')
   const wanted: FileTopic = {
     // RocketMQ accepts a topic without read queues; TernMQ does not.
     readQueues: queues('readQueues', isTernmq ? 1 : 0),
@@ -101,7 +105,9 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
     ),
     ...kafkaSettingsField([
       ...new Map([
-        ...Object.entries(now.kafka ?? {}).filter((each) => !settings.kafka || isKeptIfOmitted(each)),
+        ...Object.entries(now.kafka ?? {}).filter(
+          (each) => !settings.kafka || isKeptIfOmitted(each) || isOfStream(each),
+        ),
         ...(settings.kafka ?? []),
       ]),
     ]),

@@ -116,9 +116,9 @@ const apply = verb('', 'apply', {
       context,
       topics.flatMap((change) => entryChanges(context.dialects.all, change)),
     )
-    const count = plans.reduce((sum, { changes }) => sum + changes.length, plan.moduleChanges.length)
-    if (input.dryRun) return previewTable(plan, count > 0 ? ['Nothing was changed.'] : [], context)
+    if (input.dryRun) return previewTable(plan, plan.count > 0 ? ['Nothing was changed.'] : [], context)
     const { failure, notes } = await plan.apply()
+    const { count } = plan
     if (failure === undefined)
       return changeTable(
         plan,

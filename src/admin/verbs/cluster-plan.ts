@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
+import { PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import { type BrokerAddress, isUnreachableError } from '../cluster/cluster.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { hashedUsersAt } from '../cluster-file/acl-file.ts'
@@ -21,6 +22,8 @@ export class ClusterPlan {
   readonly #context: VerbContext
   /** The servers that store users. Undefined if the cluster file has neither users nor permissions. */
   readonly #servers: UserServers | undefined
+  /** Whether the file has topics that its new streams create. */
+  #hasNewStreamTopics = false
 
   private constructor(context: VerbContext, servers: UserServers | undefined) {
     this.#context = context
@@ -67,7 +70,6 @@ export class ClusterPlan {
             hashed,
             isRepresented,
             isChosen,
-            isOneOfSeveral: masters.length > 1,
           }),
         )
       } catch (error) {
@@ -77,7 +79,29 @@ export class ClusterPlan {
     if (servers && plans[0]) await whole.#planUserOnlyServers(servers, plans[0])
     for (const parts of modules.filter(({ keys }) => keys.some((key) => file.parts[key]?.whole)))
       pushAll(whole.moduleChanges, await parts.plan(context, input, file.parts))
+    if (masters.length > 1) await whole.#leaveTopicsToStreams()
     return whole
+  }
+
+  /** A stream creates its topic on its own broker. It would never read what producers send to that topic on another. */
+  async #leaveTopicsToStreams(): Promise<void> {
+    const { moduleChanges, plans } = this
+    const named = plans
+      .flatMap(({ newTopics }) => newTopics)
+      .filter((name) => name.startsWith(PUBLIC_STREAM_PREFIX))
+    const isNew = (name: string): boolean => moduleChanges.some(({ streamTopic }) => streamTopic === name)
+    const left = new Set(named.filter((name) => isNew(name) || plans.some((plan) => plan.hasTopic(name))))
+    this.#hasNewStreamTopics = named.some(isNew)
+    if (left.size === 0) return
+    for (const [index, plan] of plans.entries()) plans[index] = await plan.leaving(left)
+  }
+
+  /** Applies what the file has for the topics that streams have just created. @returns notes for the user */
+  async #configureStreamTopics(first: BrokerPlan): Promise<string[]> {
+    if (!this.#hasNewStreamTopics) return []
+    const plan = await first.remainder()
+    if (plan.changes.length > 0) this.plans.push(plan)
+    return plan.apply()
   }
 
   /**
@@ -108,6 +132,11 @@ export class ClusterPlan {
     }
   }
 
+  /** The number of changes. `apply` adds those to the topics of new streams. */
+  get count(): number {
+    return this.plans.reduce((sum, { changes }) => sum + changes.length, this.moduleChanges.length)
+  }
+
   /** @throws MqError refused if a server could not be compared with the file */
   checkCompared(): void {
     if (this.#servers?.hasMissedServers)
@@ -128,6 +157,9 @@ export class ClusterPlan {
       const ordered = applied.flatMap(({ orderedTopics }) => orderedTopics)
       pushAll(notes, firstFew(await ensureQueueLists(this.#context.cluster, ordered)))
       await applyModuleChanges(this.moduleChanges, this.appliedModuleChanges)
+      applied = await this.#each(applied, async (plan) =>
+        pushAll(notes, await this.#configureStreamTopics(plan)),
+      )
       applied = await this.#each(applied, changeCaller)
     } catch (error) {
       if (!(error instanceof MqError) || !this.#hasApplied) throw error

@@ -21,6 +21,10 @@ export const SYSTEM_TOPIC_PREFIX = 'rmq_sys_'
 /** Prefix of the topics that store streams which other protocols can use too. */
 export const PUBLIC_STREAM_PREFIX = 'amq%stream%'
 
+export function publicStreamTopicOf(stream: string): string {
+  return PUBLIC_STREAM_PREFIX + stream.replaceAll('.', '%')
+}
+
 /** Prefix of the topics that store a virtual host's streams and exchanges. */
 export const VHOST_TOPIC_PREFIX = 'rmq_sys_host_'
 

@@ -8,6 +8,7 @@ import { RECOVERED_PREFIX } from '../../../../broker/queues/engine-run.ts'
 import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import type { DelayCount } from '../../../../protocol/body/pending-messages.ts'
 import { DEFAULT_VHOST } from '../../../../protocol/catalogue/vhosts.ts'
+import { publicStreamTopicOf } from '../../../../protocol/model/names.ts'
 import { virtualTopicOf } from '../../model/jms-message/destination.ts'
 import { DEFAULT_DEAD_LETTER_QUEUE } from '../../model/rules/jms-rules.ts'
 import { type DefinitionEntry, ENTRY_KINDS } from '../../model/types/definition-entry.ts'
@@ -176,12 +177,14 @@ function changeMaker(
   return ({ before, entry, kind, messages, name, now, vhost }) => {
     const fields = now ?? before ?? {}
     const code = now ? amqpCalls.TERN_PUT_DEFINITION : amqpCalls.TERN_DELETE_DEFINITION
+    const isPublicStream = kind === 'queue' && now?.type === 'stream' && vhost === DEFAULT_VHOST
     return {
       change: now ? (before ? 'change' : 'create') : 'delete',
       what: kind,
       name: titleOf({ kind, vhost, name, fields }),
       brokerName: groups.get(vhost) ?? '-',
       ...{ before, now, entry, messages },
+      streamTopic: isPublicStream ? publicStreamTopicOf(name) : undefined,
       async apply() {
         // Any group of a catalogue can create a virtual host. Its group is known only afterwards.
         const address = await (kind === 'vhost'

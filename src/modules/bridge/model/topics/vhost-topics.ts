@@ -4,7 +4,7 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import {
   isLongTopic,
   isVhostTopic,
-  PUBLIC_STREAM_PREFIX,
+  publicStreamTopicOf,
   VHOST_TOPIC_PREFIX,
 } from '../../../../protocol/model/names.ts'
 import { Permission } from '../../../../protocol/model/permission.ts'
@@ -26,7 +26,7 @@ export const UNLIMITED_RETENTION: RetentionLimits = { ms: -1, bytes: -1 }
 
 /** Returns a stream's topic name. Only in the default virtual host can other protocols' clients see that topic. */
 export function streamTopicOf(host: string, stream: string): string {
-  const name = PUBLIC_STREAM_PREFIX + stream.replaceAll('.', '%')
+  const name = publicStreamTopicOf(stream)
   const isPublic = host === DEFAULT_VHOST && /^[\w.-]+$/.test(stream) && !isLongTopic(name)
   return isPublic ? name : privateStreamTopicOf(host, stream)
 }
