@@ -119,6 +119,14 @@ describe('a cluster file with virtual hosts and devices', () => {
     assert.match(await ok('diff file.yaml --prune', await ok('export')), /No differences/)
   })
 
+  it('refuses further queues for the topic of a stream, which would not read them', async (t) => {
+    const { ok, run } = await start(t, {})
+    await ok('queue create log --type stream')
+    const file = 'topics: { amq%stream%log: { readQueues: 3, writeQueues: 3 } }'
+    assert.match((await run('apply file.yaml', file)).error, /file.yaml:1.*reads only one queue/)
+    assert.match((await run('topic create amq%stream%log --queues 3')).error, /reads only one queue/)
+  })
+
   it('creates the topic of a stream only on the broker that reads it [sweep]', async (t) => {
     const [first, { ok, run, system }] = [await start(t, {}), await start(t, {})]
     await first.ok('queue create log --type stream')

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { HeapBudget } from '../../base/heap-budget.ts'
 import { forChunksInSteps, forEachInSteps, runToEnd, type Steps } from '../../base/steps.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
+import { PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import type { PartitionLayout } from '../../protocol/model/partition-layout.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
@@ -76,11 +77,23 @@ export class Definitions {
     const { shared } = this
     const [own, common] = yield* splitLocalAndShared(edits, shared?.view)
     const admitted = memoryCheckedEdits(this.#broker.memory)
-    yield* forEachInSteps(own, (edit) => admitted(edit).next(this.#broker.topicRetention.stateOf(edit.name)))
+    yield* forEachInSteps(own, (edit) =>
+      this.#checkStreamQueues(admitted(edit).next(this.#broker.topicRetention.stateOf(edit.name)).config),
+    )
     yield* forChunksInSteps(own, (part) =>
       this.writeTopics(part.map(({ name, next }) => next(this.#broker.topicRetention.stateOf(name)))),
     )
     return common.length > 0 ? shared?.topics.put(common.map(admitted), scope, untilMs) : undefined
+  }
+
+  /** @throws MqError invalidParameter if the topic of a stream would get queues, which the stream would never read */
+  #checkStreamQueues({ topicName, writeQueueNums }: TopicConfig): void {
+    const known = topicName.startsWith(PUBLIC_STREAM_PREFIX) && this.#broker.topics.get(topicName)
+    if (known && known.config.writeQueueNums <= 1 && writeQueueNums > 1)
+      throw new MqError(
+        'invalidParameter',
+        `topic ${topicName} belongs to a stream, which reads only one queue`,
+      )
   }
 
   /** Deletes a topic through the catalogue if it is shared, else with `Deletions.deleteTopicSafely`. */
