@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { messageOf } from '../../errors.ts'
 import type { Endpoint, Logger, ServerTls, TlsCredentials } from '../../host.ts'
+import { passHelloInPieces } from './hello-pieces.ts'
 import { certificatesOf, secureContextOptions, TLS_VERSION_MIN } from './tls-credentials.ts'
 
 /**
@@ -37,6 +38,7 @@ export class TlsHandshakes {
     const place = placeOf(socket)
     this.#handshakes.set(place, handshake)
     socket.once('close', () => this.#handshakes.delete(place))
+    passHelloInPieces(socket)
     try {
       this.#currentServer().emit('connection', socket)
     } catch (error) {
