@@ -32,12 +32,17 @@ export class ListEdits {
 
   add(queue: Queue, list: MessageList, id: number, message: QueueMessage): void {
     list.push(id, message)
-    pushRange(this.markChanged(queue, list, true).added, id, id + 1)
+    const edit = this.markChanged(queue, list, true)
+    // Most edits have one id, and the first `push` would reserve room for 17 numbers.
+    if (edit.added.length === 0) edit.added = [id, id + 1]
+    else pushRange(edit.added, id, id + 1)
   }
 
   remove(queue: Queue, list: MessageList, id: number, bytes: number): void {
     list.bytes = Math.max(list.bytes - bytes, 0)
-    this.markChanged(queue, list, ++this.#removedCount > LAZY_COUNT_MAX).removed.push(id)
+    const edit = this.markChanged(queue, list, ++this.#removedCount > LAZY_COUNT_MAX)
+    if (edit.removed.length === 0) edit.removed = [id]
+    else edit.removed.push(id)
   }
 
   /** Removes id ranges from a list. The caller must update the list's byte count. */

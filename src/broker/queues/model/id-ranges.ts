@@ -13,6 +13,7 @@ export function pushRange(runs: IdRanges, from: number, end: number): void {
 
 /** Builds ranges from ids. @param ids in any order */
 export function rangesOf(ids: readonly number[]): IdRanges {
+  if (ids.length === 1) return [ids[0] as number, (ids[0] as number) + 1]
   const isSorted = ids.every((id, index) => index === 0 || id > (ids[index - 1] as number))
   const runs: IdRanges = []
   for (const id of isSorted ? ids : Float64Array.from(ids).sort()) pushRange(runs, id, id + 1)

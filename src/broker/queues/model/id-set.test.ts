@@ -36,6 +36,7 @@ describe('IdSet', () => {
         (at: number) => set.remove(drop(some(at))),
         () => set.remove(drop([...model].filter(() => below(9) === 0))),
         () => set.remove(drop([...idsOf(set.rangesFrom(0, 1))].slice(0, 3))),
+        () => set.remove(drop([...idsOf(set.rangesFrom(0, 1 + below(3)))])),
         (at: number) => drop([...model].filter((id) => id >= at)) && set.cut(at),
       ]
       for (let step = 0; step < 60; step++) {
@@ -43,6 +44,7 @@ describe('IdSet', () => {
         const from = first + below(end - first)
         const rest = [...model].filter((id) => id >= from).sort((one, other) => one - other)
         const firstOnes = [...idsOf(set.rangesFrom(from, 3))]
+        assert.deepEqual(set.rangesFrom(from, 0), [], `seed ${seed}`)
         assert.equal(set.count, model.size, `seed ${seed}`)
         assert.equal(set.rangesFrom(0, 1e9).join(), rangesOf([...model]).join(), `seed ${seed}`)
         assert.deepEqual(firstOnes, rest.slice(0, Math.max(firstOnes.length, 3)), `seed ${seed}`)

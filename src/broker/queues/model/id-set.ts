@@ -57,6 +57,10 @@ export class IdSet {
     if (!this.#chunks && !this.#fewRanges && runs.length === 2 && runs[0] === this.#from) {
       this.#from = Math.min(runs[1] as number, this.#end)
       this.#count = this.#end - this.#from
+    } else if (this.#fewRanges && runs.length > 0 && beginsWith(this.#fewRanges, runs)) {
+      // Consumers that keep up acknowledge the oldest ranges.
+      this.#count -= countOf(runs)
+      this.#fewRanges = runs.length < this.#fewRanges.length ? this.#fewRanges.slice(runs.length) : undefined
     } else if (runs.length > 0) this.#change(runs, subtractRanges)
   }
 
@@ -68,13 +72,16 @@ export class IdSet {
 
   /** Returns up to `runsMax` id ranges, starting at `id`. */
   rangesFrom(id: number, runsMax: number): IdRanges {
+    const from = Math.max(id, this.#from)
+    // Return a literal if only the last range matters, because `push` would reserve spare capacity.
+    if (!this.#chunks && id >= (this.#fewRanges?.[this.#fewRanges.length - 1] ?? 0))
+      return from < this.#end && runsMax > 0 ? [from, this.#end] : []
     const runs: IdRanges = this.#fewRanges
       ? subtractRanges(this.#fewRanges, [-1, id]).slice(0, 2 * runsMax)
       : []
     const chunks = this.#chunks ?? []
     for (let index = indexOf(chunks, id); index < chunks.length && runs.length < 2 * runsMax; index++)
       unpack(chunks[index] as Chunk, runs, id, runsMax)
-    const from = Math.max(id, this.#from)
     if (from < this.#end && runs.length < 2 * runsMax) pushRange(runs, from, this.#end)
     return runs
   }
@@ -130,6 +137,11 @@ export class IdSet {
     this.#from = isOneRange ? from : this.#end
     this.#chunks = isOneRange ? undefined : chunks
   }
+}
+
+function beginsWith(own: IdRanges, runs: IdRanges): boolean {
+  for (let at = 0; at < runs.length; at++) if (own[at] !== runs[at]) return false
+  return true
 }
 
 /** Index of the first chunk that ends after an id. */

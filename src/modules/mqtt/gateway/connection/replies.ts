@@ -27,9 +27,11 @@ export class Replies {
   }
 
   add(reply: Reply, outcome = 0): void {
-    const batch = this.#openBatch ?? this.#beginBatch()
-    batch.replies.push(reply)
-    batch.outcome |= outcome
+    const batch = this.#openBatch
+    if (batch) {
+      batch.replies.push(reply)
+      batch.outcome |= outcome
+    } else this.#beginBatch(reply, outcome)
     this.#peer.onWaitStart()
   }
 
@@ -44,14 +46,13 @@ export class Replies {
     }, syncNeedOf(batch.outcome))
   }
 
-  #beginBatch(): ReplyBatch {
-    const batch = { replies: [], outcome: 0, isStored: undefined, next: undefined }
+  #beginBatch(reply: Reply, outcome: number): void {
+    const batch = { replies: [reply], outcome, isStored: undefined, next: undefined }
     if (this.#last) this.#last.next = batch
     this.#first ??= batch
     this.#last = batch
     this.#openBatch = batch
     this.#peer.parts.turn.addWork(() => this.seal())
-    return batch
   }
 
   /** Sends stored batches. A store failure closes the connection, because clients resend only after a reconnect. */
