@@ -74,6 +74,8 @@ export function loadBundledProgram(folder: URL): Program {
   const require = createRequire(folder)
   const loadServer = (errors: unknown): unknown => {
     for (const id of SERVER_MODULES) require(id)
+    // Node.js defines this global as a getter, which each reading of the clock would call.
+    Object.defineProperty(globalThis, 'performance', { value: performance, writable: true })
     // Set the V8 flags before the code cache is read, because a cache is only valid for the same flags.
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
     setFlagsFromString(SERVER_FLAGS.join(' '))
