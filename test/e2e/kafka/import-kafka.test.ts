@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { asOlderSettings } from '#ternmq/broker/test-kit/older-settings.ts'
+import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
 import { OffsetCommit } from '#ternmq/modules/kafka/gateway/groups/offset-commit.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
@@ -148,6 +149,16 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     const { offset, metadata } =
       target.side.system.broker?.feature(kafkaState).kafkaOffsets.committed('billing', QUEUE) ?? {}
     assert.deepEqual([offset, metadata], [2, 'stream time'])
+  })
+
+  it("takes no records for the further read queues that an import can give a stream's topic", async (t) => {
+    const { kafka, side } = await KafkaSide.start(t)
+    await side.cli.run(...'topic create amq%stream%log --read-queues 2 --write-queues 1'.split(' '))
+    const { topics } = await kafka.ask(PRODUCE, produceOf('amq.stream.log', [batchOf(['a']), batchOf(['b'])]))
+    assert.deepEqual(
+      topics[0]?.partitions.map(({ errorCode }) => errorCode),
+      [ErrorCode.NONE, ErrorCode.INVALID_REQUEST],
+    )
   })
 
   it('names the queue of an open transaction, and continues when it has ended [sweep]', async (t) => {

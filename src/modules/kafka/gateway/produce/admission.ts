@@ -1,6 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { PUBLIC_STREAM_PREFIX } from '../../../../protocol/model/names.ts'
 import { isWritable } from '../../../../protocol/model/permission.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -33,6 +34,12 @@ export function admitBatch(parts: GatewayParts, sent: SentBatch): AdmittedBatch 
     throw new MqError(
       'noPermission',
       `topic ${topicName} is not writable: see its perm, and brokerPermission`,
+    )
+  // Read queues are partitions too, but a stream would never get what is sent to them.
+  if (queueId > 0 && queueId >= topic.config.writeQueueNums && topic.name.startsWith(PUBLIC_STREAM_PREFIX))
+    throw new Refusal(
+      ErrorCode.INVALID_REQUEST,
+      `topic ${topicName} belongs to a stream, which reads only partition 0`,
     )
   topics.closure?.admit(topic)
   const policy = policies.of(topic.name)
