@@ -74,6 +74,20 @@ describe('an import from TernMQ', () => {
     }
   })
 
+  it("copies all queues of a stream's topic, to which 0.12.0 could add some", async (t) => {
+    const [source, target] = [await start(t, {}), await start(t, {})]
+    await source.cli.does('topic create amq%stream%audit --queues 2')
+    for (const { cli } of [source, target]) await cli.does('queue create audit --type stream')
+    await source.cli.does(
+      'message send amq%stream%audit other --queue 1',
+      'message send amq%stream%audit last --queue 0',
+    )
+    assert.deepEqual(await target.cli.sees(source.importing, 'state', 'messages'), ['complete 2'])
+    assert.deepEqual(await target.cli.sees(source.importing, 'state', 'messages'), ['complete 0'])
+    assert.deepEqual(await target.cli.sees('topic status amq%stream%audit', 'maxOffset'), ['1', '1'])
+    assert.equal((await readStream(await target.channelOf('guest:guest'))).length, 1)
+  })
+
   it('gives history to no binding, session or retained message, unlike a message with a forged mark', async (t) => {
     const [source, target] = [await start(t, {}), await start(t, {})]
     for (const { cli } of [source, target]) await cli.does('topic create orders --queues 1')

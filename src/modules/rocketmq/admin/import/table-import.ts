@@ -11,7 +11,7 @@ import {
   topicOfEntry,
 } from '../../../../admin/cluster-file/topic-entry.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { groupOfTopic } from '../../../../protocol/model/names.ts'
+import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../../protocol/model/names.ts'
 import { REMOTE_STORAGE } from '../../../../protocol/model/remote-storage.ts'
 import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
 import {
@@ -68,7 +68,8 @@ export async function importTopics(
   const { held } = target
   const changes = wanted.flatMap((config) => {
     const { topicName: name } = config
-    const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
+    const now = entryOf(held.topics, name)
+    const entry = fittedToStream(job, name, [topicEntry(config), now])
     reportKafkaDifference(job, held, name, [entry, now])
     if (!now) warnOfLimits(job, name, entry)
     else if (isRemoteStorageOff(entry) && !isRemoteStorageOff(now))
@@ -121,6 +122,21 @@ export async function importGroups(
     },
   )
   return put
+}
+
+/** The topic of a stream takes no further write queues, but the source's messages still fit into further read queues. */
+function fittedToStream(
+  { context }: ImportJob,
+  topic: string,
+  [entry, now]: readonly [FileTopic, FileTopic | undefined],
+): FileTopic {
+  if (!topic.startsWith(PUBLIC_STREAM_PREFIX) || !now || now.writeQueues > 1 || entry.writeQueues <= 1)
+    return entry
+  if (now.readQueues < entry.readQueues)
+    context.warn(
+      `${topic} has ${entry.readQueues} queues at the source. All are copied, but its stream reads only the first, and producers can send only to that.`,
+    )
+  return { ...entry, writeQueues: 1 }
 }
 
 function isRemoteStorageOff({ kafka }: FileTopic): boolean {
