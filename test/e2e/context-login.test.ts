@@ -3,12 +3,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { type Ended, ServerProcess } from '../harness/server-process.ts'
-import { testFolder } from '../harness/test-end.ts'
+import { Ending, testFolder } from '../harness/test-end.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 
 it('one context replaces the variables of a server with users and TLS [sweep]', async (t) => {
-  const dir = testFolder(t)
+  const afterBroker = new Ending()
+  const dir = testFolder(afterBroker)
   const run = (line: string, variables: Readonly<Record<string, string>> = {}): Promise<Ended> =>
     new ServerProcess(t, line.split(' '), { cwd: dir, environment: { XDG_CONFIG_HOME: dir, ...variables } })
       .ended
@@ -28,6 +29,8 @@ it('one context replaces the variables of a server with users and TLS [sweep]', 
       tlsClientTrustCertPath: join(dir, 'tls/ca.pem'),
     },
   })
+  // A running broker would log an error for the deleted certificate.
+  t.after(() => afterBroker.run())
   writeFileSync(join(dir, 'password'), ROOT.secretKey)
   await succeeds(
     `context create prod ${namesrv} --user ${ROOT.accessKey} --password-file password --tls tls/ca.pem`,

@@ -12,7 +12,7 @@ import { TestCertificate } from '#ternmq/security/test-kit/test-authority.ts'
 import { GUARDED, ROOT } from '../e2e/guarded.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
-import { testFolder } from '../harness/test-end.ts'
+import { Ending, testFolder } from '../harness/test-end.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
@@ -50,7 +50,8 @@ for (const [certificateUser, place] of [
   ['CN', 'a Raft follower'],
 ] as const)
   it(`certificateUser=${certificateUser} applies to all protocols at ${place} [sweep]`, async (t) => {
-    const [authority, folder] = [new TestCertificate('authority'), testFolder(t)]
+    const afterBroker = new Ending()
+    const [authority, folder] = [new TestCertificate('authority'), testFolder(afterBroker)]
     const own = new TestCertificate('localhost', authority)
     const files = {
       tlsServerCertPath: own.cert,
@@ -62,6 +63,8 @@ for (const [certificateUser, place] of [
     const { linePort: _, ...ports } = PORTS
     const settings = { ...GUARDED, ...ports, ...paths, tlsServerNeedClientAuth: 'optional', certificateUser }
     const { addressOf, cli } = await start(t, place, settings)
+    // A running broker would log an error for the deleted certificate.
+    t.after(() => afterBroker.run())
     cli.credentials = ROOT
     for (const line of [
       'topic create orders --queues 1',
