@@ -182,7 +182,7 @@ export const promises: Checks = {
     // The panels can show the error too, until the page knows that the topic is missing and drops them.
     await visitor.page.getByRole('alert').first().waitFor()
     await visitor.page.getByRole('button', { name: 'Delete' }).waitFor({ state: 'detached' })
-    assert.match(await visitor.page.getByRole('alert').innerText(), /no-such-topic/)
+    assert.match(String(await visitor.page.getByRole('alert').textContent()), /no-such-topic/)
   },
 
   async 'no-change-by-create'({ visitor }) {
