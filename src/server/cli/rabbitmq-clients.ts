@@ -1,8 +1,8 @@
 import { type IncomingMessage, request as plainRequest } from 'node:http'
-import { request as tlsRequest } from 'node:https'
+import { type RequestOptions, request as tlsRequest } from 'node:https'
 import { buffer } from 'node:stream/consumers'
 import type { ImportSide, RabbitmqLinks } from '../../admin/rabbitmq-links.ts'
-import { MqError } from '../../base/errors.ts'
+import { errnoOf, MqError } from '../../base/errors.ts'
 import type { ClientTls, Host } from '../../base/host.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { type ConnectOptions, clientTlsOf } from '../../client/connect.ts'
@@ -32,13 +32,7 @@ export function rabbitmqClients(
         // Ctrl+C aborts only reads, because the outcome of a modifying request must be known.
         ...(body ? { headers: { 'content-type': 'application/octet-stream' } } : { signal }),
       }
-      const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        const sent = (url.protocol === 'https:' ? tlsRequest : plainRequest)(url, options, resolve)
-        sent.on('timeout', () =>
-          sent.destroy(new MqError('timeout', `no response within ${RESPONSE_TIMEOUT_MS} ms`)),
-        )
-        sent.on('error', reject).end(body)
-      })
+      const response = await send(url, options, body)
       return { status: response.statusCode ?? 0, body: await buffer(response) }
     },
     connect({ hostname, port, protocol }) {
@@ -47,4 +41,21 @@ export function rabbitmqClients(
       return (isTls ? net.secured({ client: tlsOf('source') }) : net).connect(to, CONNECT_MS_MAX, signal)
     },
   }
+}
+
+/** A server can close an idle connection just as it is used again. So a read is repeated, and a change gets a new one. */
+function send(url: URL, options: RequestOptions, body: Buffer | undefined): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const request = url.protocol === 'https:' ? tlsRequest : plainRequest
+    const sent = request(url, body ? { ...options, agent: false } : options, (response) => {
+      sent.off('error', repeat).on('error', reject)
+      resolve(response)
+    })
+    const repeat = (error: Error): void =>
+      sent.reusedSocket && errnoOf(error) === 'ECONNRESET' ? resolve(send(url, options, body)) : reject(error)
+    sent.on('timeout', () =>
+      sent.destroy(new MqError('timeout', `no response within ${RESPONSE_TIMEOUT_MS} ms`)),
+    )
+    sent.on('error', repeat).end(body)
+  })
 }
