@@ -163,7 +163,8 @@ function truncateIfDiskFull(file: File, error: unknown): void {
 
 /** Renames the temporary file to `path`. @returns the directory, which the caller must sync */
 function renameTemporary(disk: Disk, path: string): string {
-  if (disk.statSync(path)) disk.renameSync(path, backupPathOf(path))
+  // An overlapping write may have taken the temporary file. This write then fails, and must leave the file in place.
+  if (disk.statSync(path) && disk.statSync(temporaryPathOf(path))) disk.renameSync(path, backupPathOf(path))
   disk.renameSync(temporaryPathOf(path), path)
   return dirname(path)
 }

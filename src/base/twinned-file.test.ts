@@ -43,6 +43,15 @@ describe('a file with a twin', () => {
     }
   })
 
+  it('stays in place if two writes overlap', async () => {
+    const clock = new VirtualClock(0)
+    const disk = new FaultyDisk({ clock })
+    const writes = Promise.allSettled([1, 2].map(() => new TwinnedFile(disk, PATH).replace([textOf(40)])))
+    await clock.advance(1000)
+    await writes
+    assert.deepEqual(readFile(disk, PATH), textOf(40))
+  })
+
   it('keeps its first twin in a power loss', async () => {
     for (const isBlocking of [true, false]) {
       const clock = new VirtualClock(0)

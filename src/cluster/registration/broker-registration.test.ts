@@ -7,6 +7,7 @@ import { encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { BrokerRegistration } from './broker-registration.ts'
+import { GROUP_NAME_FILE } from './group-name.ts'
 import { NameClaim } from './name-claim.ts'
 
 const NAMESRV = '10.0.0.9:9876'
@@ -170,4 +171,21 @@ it('BrokerRegistration soon finds the master of a slave although a NameServer do
   const { master, tookMs } = await slaveRegistrations(t, true, '10.0.0.8:9876')
   assert.deepEqual(master, { address: OTHER, haServerAddr: '10.0.0.2:10912' })
   assert.ok(tookMs < 500, `${tookMs} ms`)
+})
+
+it('BrokerRegistration stores the name of the group once if the role changes during the write', async (t) => {
+  const test = ModuleFixture.open()
+  t.after(() => test.close())
+  const warn = t.mock.method(test.broker.host.log, 'warn')
+  const client = { connected: () => undefined, invoke: async () => response(0) }
+  const claim = new NameClaim(test.broker, client)
+  const settings = { namesrvAddrs: [], periodMs: 30_000, haServerAddr: '', history: { wasAccepted: false } }
+  const roles = [1, 2].map(() => new BrokerRegistration(test.broker, { client, claim, settings }))
+  await Promise.all(roles.map((role) => role.start()))
+  const stopped = Promise.all(roles.map((role) => role.stop()))
+  await test.clock.advance(1000)
+  await stopped
+  const { host, store } = test.broker
+  assert.equal(GROUP_NAME_FILE.in(host.disk, store.settings.rootDir).inspect().verdict?.kind, 'same')
+  assert.deepEqual(warn.mock.calls, [])
 })

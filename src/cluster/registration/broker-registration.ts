@@ -13,7 +13,6 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupHeartbeat } from './group-heartbeat.ts'
-import { StoredGroupName } from './group-name.ts'
 import type { NameClaim } from './name-claim.ts'
 import { rejectionOf } from './rejection.ts'
 import { emptyPart, nameOnlyPart, TopicUpload } from './topic-upload.ts'
@@ -82,7 +81,6 @@ export class BrokerRegistration {
   readonly #client: Pick<RemotingClient, 'invoke'>
   readonly #settings: RegistrationSettings
   readonly #claim: NameClaim
-  readonly #groupName: StoredGroupName
   /**
    * Triggers a registration after the process was suspended, because another broker may have taken
    * the name in the meantime.
@@ -124,7 +122,6 @@ export class BrokerRegistration {
     this.#client = parts.client
     this.#claim = parts.claim
     this.#settings = parts.settings
-    this.#groupName = new StoredGroupName(broker)
     this.#heartbeat = new GroupHeartbeat(broker, {
       client: parts.client,
       isRaftMember: parts.settings.group !== undefined,
@@ -146,7 +143,7 @@ export class BrokerRegistration {
   async start(): Promise<number> {
     this.#broker.registrations = () => this.#registrationStates()
     this.#stallWatch.start()
-    this.#groupName.warnIfRenamed()
+    this.#claim.storedName.warnIfRenamed()
     this.#heartbeat.start()
     return this.#registerAll()
   }
@@ -175,7 +172,7 @@ export class BrokerRegistration {
 
   /** This slave's former brokerName, if it has a different one now and replicates no master. */
   get groupBefore(): string | undefined {
-    return this.#groupName.formerName
+    return this.#claim.storedName.formerName
   }
 
   /**
@@ -290,11 +287,11 @@ export class BrokerRegistration {
       ),
     )
     await hasLeft
-    await this.#groupName.settled()
+    await this.#claim.storedName.settled()
   }
 
   async #registerAll(): Promise<number> {
-    this.#groupName.saveIfConfirmed()
+    this.#claim.storedName.saveIfConfirmed()
     const { periodMs } = this.#settings
     const { clock } = this.#broker.host
     if (this.#lacksMessages !== this.#isPoorReadSource)

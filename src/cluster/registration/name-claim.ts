@@ -12,6 +12,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import { StoredGroupName } from './group-name.ts'
 import { GroupRequests } from './group-requests.ts'
 import { NameConflictFile } from './name-conflict-file.ts'
 import { registeredGroup } from './registered-members.ts'
@@ -64,12 +65,14 @@ export class NameClaim {
   onLost: (holder: string) => void = () => undefined
   /** Called when another broker claims the name, or has it at some NameServers. */
   onContested: (address: string) => void = () => undefined
+  readonly storedName: StoredGroupName
   readonly #conflictFile: NameConflictFile
   readonly #requests: GroupRequests
 
   constructor(broker: Broker, client: Pick<RemotingClient, 'invoke'>) {
     this.#broker = broker
     this.#client = client
+    this.storedName = new StoredGroupName(broker)
     this.#conflictFile = new NameConflictFile(broker)
     const { brokerName } = broker.settings
     this.#requests = new GroupRequests({ client, log: broker.host.log, brokerName })
