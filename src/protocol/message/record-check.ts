@@ -1,5 +1,6 @@
-import { ByteView, viewOf } from '../bytes/byte-view.ts'
+import { viewOf } from '../bytes/byte-view.ts'
 import { bodyCrc } from '../bytes/crc32.ts'
+import { batchCountIn } from './batch-count.ts'
 import { CRC_PROPERTY, CRC_PROPERTY_BYTES, RECORD_BYTES_MIN, RecordMagic } from './record-draft.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
@@ -18,7 +19,12 @@ const CRC_PROPERTY_HEAD = CRC_PROPERTY.readInt32BE(0)
 export class RecordCheck {
   /** Whether to skip the body CRC, because another checksum has shown that the bodies are intact. */
   skipsBodies = false
-  readonly #view = new ByteView()
+  /** After a successful check: the number of messages if the record is a batch, and 0 if not. */
+  batchCount = 0
+  /** A read of one queue changes between many blocks of the cache. Creating a view costs more than a check. */
+  readonly #views = new WeakMap<Buffer, DataView>()
+  #buffer: Buffer = Buffer.alloc(0)
+  #view = viewOf(this.#buffer)
   #topic = viewOf(Buffer.alloc(0))
   #topicBytes = 0
 
@@ -38,7 +44,8 @@ export class RecordCheck {
     queueOffset: number,
   ): boolean {
     if (bytes < RECORD_BYTES_MIN || at + bytes > buffer.length) return false
-    const view = this.#view.of(buffer)
+    if (buffer !== this.#buffer) this.#useBuffer(buffer)
+    const view = this.#view
     return (
       view.getInt32(at) === bytes &&
       view.getInt32(at + 4) === RecordMagic.V1 &&
@@ -47,6 +54,13 @@ export class RecordCheck {
       view.getInt32(at + 28) * TWO_POW_32 + view.getUint32(at + 32) === physicalOffset &&
       this.#isRestIntact(view, at, at + bytes)
     )
+  }
+
+  #useBuffer(buffer: Buffer): void {
+    const known = this.#views.get(buffer)
+    this.#buffer = buffer
+    this.#view = known ?? viewOf(buffer)
+    if (!known) this.#views.set(buffer, this.#view)
   }
 
   #isRestIntact(view: DataView, at: number, end: number): boolean {
@@ -63,10 +77,10 @@ export class RecordCheck {
     // Properties that end with a zero byte mean that the disk has lost their end.
     if (topicEnd + 2 < end && view.getUint8(end - 1) === 0) return false
     if (!this.#isTopicAt(view, bodyEnd + 1, topicEnd) || hasCrcProperty(view, topicEnd, end)) return false
+    const hasFlag = (sysFlag & MessageSysFlag.INNER_BATCH) !== 0
+    this.batchCount = hasFlag ? (batchCountIn(this.#buffer, topicEnd + 2, end) ?? 0) : 0
     return (
-      this.skipsBodies ||
-      bodyBytes === 0 ||
-      bodyCrc(this.#view.buffer, bodyAt, bodyEnd) === view.getInt32(at + 8)
+      this.skipsBodies || bodyBytes === 0 || bodyCrc(this.#buffer, bodyAt, bodyEnd) === view.getInt32(at + 8)
     )
   }
 

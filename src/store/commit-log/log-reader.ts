@@ -1,5 +1,6 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
+import type { Range } from '../files/range-set.ts'
 import { CHECKSUM_BLOCK_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { SyncReadPolicy } from '../files/sync-read-policy.ts'
@@ -41,6 +42,7 @@ export class LogReader {
   readonly #blocksPerFile: number
   readonly #density = new ReadDensity(this.upcoming, LOG_BLOCK_BYTES)
   readonly #loadedRanges: LoadedRanges
+  #sharedRange: Range | undefined
   #syncRangesLeft = 0
   #syncBlocksLeft = 0
   /** Buffer for the log ranges that this read has loaded outside the block cache. Allocated lazily and reused. */
@@ -76,8 +78,9 @@ export class LogReader {
     return this.#log.minOffset
   }
 
-  /** Starts a new read and resets its limits. */
-  begin(): void {
+  /** Starts a new read and resets its limits. @param sharedRange see `ReadRequest` */
+  begin(sharedRange?: Range): void {
+    this.#sharedRange = sharedRange
     this.#syncBlocksLeft = SYNC_BLOCKS_MAX
     this.#rangeBufferEnd = 0
     this.#syncRangesLeft = SYNC_RANGES_MAX
@@ -115,7 +118,7 @@ export class LogReader {
     const isRun = bytes >= SEPARATE_READ_BYTES_MIN && !this.#cache.find(this.#blockOf(offset))
     if (isRun && this.#addBySyncRead(offset, bytes, slices)) return true
     if (!this.#addFromBlocks(offset, bytes, slices)) return false
-    this.#readAhead(offset + bytes)
+    if (!this.#sharedRange) this.#readAhead(offset + bytes)
     return true
   }
 
@@ -128,6 +131,8 @@ export class LogReader {
   #usesBlocks(offset: number, bytes: number): boolean {
     if (bytes > LOG_BLOCK_BYTES) return false
     if (this.#log.files.fileBytes < LOG_BLOCK_BYTES) return true
+    const shared = this.#sharedRange
+    if (shared && offset >= shared.from && offset < shared.end) return true
     return (
       !this.#density.isScattered(offset, this.#log.writtenEnd) ||
       this.#density.isShared(this.#blockOf(offset))

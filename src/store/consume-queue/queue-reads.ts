@@ -18,7 +18,7 @@ import {
 } from './queue-entry.ts'
 
 /** Entries of a queue read at once from its files. */
-const BLOCK_ENTRIES = 4 * GROUP_ENTRIES
+const BLOCK_ENTRIES = GROUP_ENTRIES
 
 /** First cache key of queue blocks. Smaller keys belong to blocks of the log. */
 const QUEUE_KEY_BASE = 2 ** 32
@@ -32,14 +32,17 @@ export interface QueueReadParts {
 /** Consecutive slots of a cached block whose entries cover the queue offsets from `from` to `end`. */
 interface SlotRange {
   readonly key: number
+  /** First slot of the block. */
+  readonly start: number
   readonly from: number
   readonly end: number
   /** Log offset of the first record. */
   readonly physicalOffset: number
   readonly firstSlot: number
   readonly endSlot: number
-  /** The slot that a sequential reader needs next. */
+  /** The slot that a sequential reader needs next, and its first queue offset. */
   nextSlot: number
+  nextOffset: number
 }
 
 type FoundEntries = Pick<QueueReads, 'foundAt' | 'foundBuffer' | 'foundCount'>
@@ -225,19 +228,19 @@ export class QueueReads {
       return read
     })
     this.#rememberSlotRange(queue, block, slot, flushedEnd / CQ_ENTRY_BYTES)
-    const entry = entryIn(queue, block, slot)
+    const entry = entryIn(queue, block, blockStart(queue, slot), slot)
     return entry !== undefined && covers(entry, queueOffset)
   }
 
   /** Remembers which queue offsets a loaded block covers. Only needed if batches have moved entries to other slots. */
   #rememberSlotRange(queue: ConsumeQueue, block: Block, firstSlot: number, endMax: number): void {
     const start = blockStart(queue, firstSlot)
-    const first = entryIn(queue, block, firstSlot)
+    const first = entryIn(queue, block, start, firstSlot)
     if (!first || !isNumbered(block.buffer, (firstSlot - start) * CQ_ENTRY_BYTES)) return
     const from = first.queueOffset
     let [end, endSlot] = [from, firstSlot]
-    for (; end < endMax && blockStart(queue, endSlot) === start; endSlot++) {
-      const entry = entryIn(queue, block, endSlot)
+    for (; end < endMax; endSlot++) {
+      const entry = entryIn(queue, block, start, endSlot)
       if (entry?.queueOffset !== end) break
       end = endOf(entry)
     }
@@ -247,12 +250,14 @@ export class QueueReads {
     const key = this.#keyOf(queue, start)
     const added = {
       key,
+      start,
       from,
       end,
       physicalOffset: first.physicalOffset,
       firstSlot,
       endSlot,
       nextSlot: firstSlot,
+      nextOffset: from,
     }
     this.#slotRanges.set(queue, [added, ...others.slice(0, SLOT_RANGES_MAX - 1)])
   }
@@ -266,7 +271,7 @@ export class QueueReads {
       return this.#setFoundEntry(
         entry,
         block.buffer,
-        (slot - blockStart(queue, slot)) * CQ_ENTRY_BYTES,
+        (slot - stretch.start) * CQ_ENTRY_BYTES,
         stretch.endSlot - slot,
       )
     }
@@ -328,9 +333,14 @@ function hasNumbered(buffer: Buffer, bytes: number): boolean {
   return countPlainEntries(buffer, 0, bytes) < Math.floor(bytes / CQ_ENTRY_BYTES)
 }
 
-/** Decodes the entry in a slot of a cached block; undefined for an empty slot. */
-function entryIn(queue: ConsumeQueue, { buffer, bytes }: Block, slot: number): QueueEntry | undefined {
-  const at = (slot - blockStart(queue, slot)) * CQ_ENTRY_BYTES
+/** Decodes the entry in a slot of the block that begins at `start`; undefined if the slot is empty or behind it. */
+function entryIn(
+  queue: ConsumeQueue,
+  { buffer, bytes }: Block,
+  start: number,
+  slot: number,
+): QueueEntry | undefined {
+  const at = (slot - start) * CQ_ENTRY_BYTES
   const isThere = at + CQ_ENTRY_BYTES <= bytes && int32At(buffer, at + 8) > 0
   return isThere ? queue.entries.decode(buffer, at, slot) : undefined
 }
@@ -342,15 +352,23 @@ function entryInSlotRange(
   stretch: SlotRange,
   queueOffset: number,
 ): QueueEntry | undefined {
-  let slot = Math.min(stretch.nextSlot, stretch.endSlot - 1)
-  let entry = entryIn(queue, block, slot)
+  const { endSlot, nextOffset, nextSlot, start } = stretch
+  // The entry that was found last is needed again if its record did not fit into a read.
+  let slot = queueOffset < nextOffset ? nextSlot - 1 : Math.min(nextSlot, endSlot - 1)
+  let entry = entryIn(queue, block, start, slot)
   if (!entry || !covers(entry, queueOffset)) {
-    slot = firstIndex(stretch.firstSlot, stretch.endSlot - 1, (each) => {
-      const other = entryIn(queue, block, each)
-      return !other || endOf(other) > queueOffset
-    })
-    entry = entryIn(queue, block, slot)
+    slot = searchSlot(queue, block, stretch, queueOffset)
+    entry = entryIn(queue, block, start, slot)
   }
+  if (!entry || !covers(entry, queueOffset)) return undefined
   stretch.nextSlot = slot + 1
-  return entry && covers(entry, queueOffset) ? entry : undefined
+  stretch.nextOffset = endOf(entry)
+  return entry
+}
+
+function searchSlot(queue: ConsumeQueue, block: Block, stretch: SlotRange, queueOffset: number): number {
+  return firstIndex(stretch.firstSlot, stretch.endSlot - 1, (slot) => {
+    const entry = entryIn(queue, block, stretch.start, slot)
+    return !entry || endOf(entry) > queueOffset
+  })
 }

@@ -18,6 +18,19 @@ describe('BlockCache', () => {
     assert.equal(cache.bytes, 2 * BYTES)
   })
 
+  it('keeps small blocks up to a third of its size while large ones pass through it', () => {
+    const [small, large] = [4096, 128 * 1024]
+    const cache = new BlockCache(3 * large)
+    const keys = Array.from({ length: 40 }, (_, index) => index)
+    for (const key of keys) cache.loadSync(key, small, () => small)
+    for (const key of keys) cache.loadSync(100 + key, large, () => large)
+    assert.deepEqual(
+      keys.filter((key) => cache.has(key)),
+      keys.slice(8),
+    )
+    assert.equal(cache.bytes, 3 * large)
+  })
+
   it('does not return the last block found after it was dropped', async () => {
     const cache = new BlockCache(BYTES)
     await loaded(cache, 1)

@@ -5,6 +5,8 @@ export interface Block {
   readonly bytes: number
   /** Bit mask with one bit for each part of the block that a reader has verified against its checksum. */
   checked: number
+  /** Whether it was found since its load, or since it last escaped eviction. */
+  isUsed: boolean
 }
 
 interface Loading {
@@ -17,10 +19,16 @@ const SPARE_BUFFERS_MAX = 16
 /** Maximum number of buffers of evicted blocks that are kept for reuse during one read. */
 const DROPPED_BUFFERS_MAX = 32
 
+/** Blocks up to this size, such as those of queue entries, cost as much to load as large ones. */
+const SMALL_BLOCK_BYTES_MAX = 4096
+
+/** Large blocks evict small ones only while those take more than this share of the cache. */
+const SMALL_SHARE_MAX = 1 / 3
+
 /**
- * Cache of file blocks with least-recently-used eviction, at most `bytesMax` in size. Concurrent
- * loads of a block share one read. Blocks are found by number, so that a hit creates neither a
- * promise nor a string.
+ * Cache of file blocks, at most `bytesMax` in size. It evicts by the second-chance rule, so that a hit only sets a flag.
+ * Concurrent loads of a block share one read. Blocks are found by number, so that a hit creates neither a promise nor
+ * a string.
  *
  * A block returned by `find` is valid until the next `begin`: buffers of dropped blocks are reused
  * by later reads, because allocating memory for each block would cost more than reading it (page
@@ -30,8 +38,10 @@ export class BlockCache {
   /** Number of `clear` calls so far. Other caches of the same files use it to detect changes. */
   clearCount = 0
   readonly #bytesMax: number
-  /** The cached blocks by key, least recently used first. */
   readonly #blocks = new Map<number, Block>()
+  /** The keys of the cached blocks, in the order in which eviction considers them. */
+  readonly #smallKeys = new Set<number>()
+  readonly #largeKeys = new Set<number>()
   readonly #loading = new Map<number, Loading>()
   /** Free buffers by size: blocks of the log and of queues are dropped at different rates. */
   readonly #spareBuffers = new Map<number, Buffer[]>()
@@ -60,8 +70,7 @@ export class BlockCache {
     if (key === this.#lastKey) return this.#lastBlock
     const block = this.#blocks.get(key)
     if (block === undefined) return undefined
-    this.#blocks.delete(key)
-    this.#blocks.set(key, block)
+    block.isUsed = true
     this.#lastBlock = block
     this.#lastKey = key
     return block
@@ -90,7 +99,7 @@ export class BlockCache {
    */
   loadSync(key: number, bytes: number, read: (target: Buffer) => number): Block {
     const buffer = this.#bufferOf(bytes)
-    return this.#insert(key, { buffer, bytes: read(buffer), checked: 0 })
+    return this.#insert(key, { buffer, bytes: read(buffer), checked: 0, isUsed: false })
   }
 
   /** Whether the block is cached or being loaded. */
@@ -105,7 +114,7 @@ export class BlockCache {
 
   clear(): void {
     this.clearCount++
-    this.#blocks.clear()
+    for (const each of [this.#blocks, this.#smallKeys, this.#largeKeys]) each.clear()
     this.#bytes = 0
     this.#lastKey = -1
     this.#lastBlock = undefined
@@ -113,18 +122,37 @@ export class BlockCache {
 
   async #read(key: number, bytes: number, read: (target: Buffer) => Promise<number>): Promise<Block> {
     const buffer = this.#bufferOf(bytes)
-    return this.#insert(key, { buffer, bytes: await read(buffer), checked: 0 })
+    return this.#insert(key, { buffer, bytes: await read(buffer), checked: 0, isUsed: false })
   }
 
   #insert(key: number, block: Block): Block {
     this.#remove(key)
-    this.#blocks.set(key, block)
     this.#bytes += block.buffer.length
-    for (const oldest of this.#blocks.keys()) {
-      if (this.#bytes <= this.#bytesMax || oldest === key) break
-      this.#remove(oldest)
+    while (this.#bytes > this.#bytesMax && this.#blocks.size > 0) {
+      const hasManySmall = this.#smallKeys.size * SMALL_BLOCK_BYTES_MAX > SMALL_SHARE_MAX * this.#bytesMax
+      this.#evictOne(hasManySmall || this.#largeKeys.size === 0 ? this.#smallKeys : this.#largeKeys)
     }
+    this.#blocks.set(key, block)
+    this.#keysLike(block).add(key)
     return block
+  }
+
+  #evictOne(keys: Set<number>): void {
+    this.#lastKey = -1
+    for (const key of keys) {
+      const block = this.#blocks.get(key)
+      if (!block?.isUsed) {
+        this.#remove(key)
+        return
+      }
+      block.isUsed = false
+      keys.delete(key)
+      keys.add(key)
+    }
+  }
+
+  #keysLike({ buffer }: Block): Set<number> {
+    return buffer.length <= SMALL_BLOCK_BYTES_MAX ? this.#smallKeys : this.#largeKeys
   }
 
   #bufferOf(bytes: number): Buffer {
@@ -141,6 +169,7 @@ export class BlockCache {
     const block = this.#blocks.get(key)
     if (!block) return
     this.#blocks.delete(key)
+    this.#keysLike(block).delete(key)
     this.#bytes -= block.buffer.length
     if (this.#droppedBuffers.length < DROPPED_BUFFERS_MAX) this.#droppedBuffers.push(block.buffer)
     if (key !== this.#lastKey) return

@@ -1,9 +1,7 @@
 import type { Logger } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordCheck } from '../../protocol/message/record-check.ts'
-import { SYS_FLAG_AT } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { lacksSector } from '../commit-log/lacks-sector.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
@@ -70,7 +68,7 @@ export class DamagedRecords {
     const { bytes, physicalOffset, queueOffset } = place
     this.#setTopic(queue.topic)
     if (this.#check.isWhole(buffer, at, bytes, physicalOffset, queue.queueId, queueOffset))
-      return this.#hasCount(buffer, at, place.count, place.tagsCode === ANY_TAG)
+      return this.#hasCount(this.#check.batchCount, place)
     // Records that the quick check does not recognise are checked in full.
     const scan = this.#scan
     const kind = scan.read(buffer, at, at + bytes, physicalOffset)
@@ -78,8 +76,7 @@ export class DamagedRecords {
       const isOfQueue = scan.queueId === queue.queueId && scan.queueOffset === queueOffset
       if (isOfQueue && scan.bytes === bytes && scan.topic === queue.topic) {
         // Log files begin at multiples of the sector size, so the log offset can serve as the file position.
-        if (!lacksSector(scan, physicalOffset))
-          return this.#hasCount(buffer, at, place.count, place.tagsCode === ANY_TAG)
+        if (!lacksSector(scan, physicalOffset)) return this.#hasCount(batchCountOf(scan), place)
         this.reason = 'a part of it is lost'
       } else this.reason = `it claims to be offset ${scan.queueOffset} of ${scan.topic}/${scan.queueId}`
     } else this.reason = kind === 'empty' || kind === 'blank' ? 'there is no record' : scan.reason
@@ -106,7 +103,7 @@ export class DamagedRecords {
     for (let index = 0; index < entries.count; index++) {
       const bytes = int32At(entries.buffer, entries.at + index * CQ_ENTRY_BYTES + 8)
       if (!this.#check.isWhole(buffer, at, bytes, physicalOffset, queueId, queueOffset + index)) return false
-      if (!this.#hasCount(buffer, at, 1, false)) return false
+      if (this.#check.batchCount > 0) return false
       at += bytes
       physicalOffset += bytes
     }
@@ -132,13 +129,10 @@ export class DamagedRecords {
       )
   }
 
-  /** Whether the record at `at` has `count` messages, and its batch flag equals `isBatch`. */
-  #hasCount(buffer: Buffer, at: number, count: number, isBatch: boolean): boolean {
-    if (!isBatch && count === 1 && (int32At(buffer, at + SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) === 0)
-      return true
-    this.#scan.readChecked(buffer, at)
-    if (this.#scan.count === count && this.#scan.isBatch === isBatch) return true
-    this.reason = `it claims to have ${this.#scan.count} messages instead of ${count}`
+  /** Whether a record has as many messages as its entry says. @param batchCount 0 if the record is no batch */
+  #hasCount(batchCount: number, { count, tagsCode }: RecordPlace): boolean {
+    if (tagsCode === ANY_TAG ? batchCount === count : batchCount === 0 && count === 1) return true
+    this.reason = `it claims to have ${batchCount || 1} messages instead of ${count}`
     return false
   }
 
@@ -147,4 +141,8 @@ export class DamagedRecords {
     this.#topic = topic
     this.#check.setTopic(Buffer.from(topic))
   }
+}
+
+function batchCountOf({ count, isBatch }: RecordScan): number {
+  return isBatch ? count : 0
 }

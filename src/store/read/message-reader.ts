@@ -1,8 +1,9 @@
 import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
-import { int64At } from '../../protocol/bytes/big-endian.ts'
+import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { type RecordScan, recordsIn, storedLogOffsetOf } from '../../protocol/message/record-scan.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
+import { SEPARATE_READ_BYTES_MIN } from '../commit-log/read-density.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QueueReads } from '../consume-queue/queue-reads.ts'
@@ -86,13 +87,27 @@ export class MessageReader {
    * @param start overrides its start offset. Offsets from there to `localStart` need `readBlock`
    */
   read(queue: ConsumeQueue, request: ReadRequest, end?: number, start?: number): ReadStatus {
-    this.#log.begin()
+    this.#log.begin(request.sharedRange)
     this.#begin(start ?? queue.localStart, end ?? queue.maxOffset)
     this.status = this.#statusOf(request.queueOffset, queue.nextOffset)
     if (this.status !== 'FOUND') return this.status
     if (request.queueOffset < queue.sealedEnd && !request.isFromLog) this.#collectFromSegments(queue, request)
     else this.#collectFromLog(queue, request)
     return this.status
+  }
+
+  /**
+   * Log offset of a message's record, as a hint for planning reads.
+   * @returns -1 if its entry is not in memory; infinity if the record is not read from blocks of the log
+   */
+  smallRecordAt(queue: ConsumeQueue, queueOffset: number): number {
+    const isInLog = queueOffset >= Math.max(queue.sealedEnd, queue.logStart) && queueOffset < queue.maxOffset
+    if (!isInLog) return Number.POSITIVE_INFINITY
+    const entries = this.#entries
+    if (!entries.find(queue, queueOffset)) return -1
+    const { foundAt, foundBuffer } = entries
+    const isSmall = int32At(foundBuffer, foundAt + 8) < SEPARATE_READ_BYTES_MIN
+    return isSmall ? int64At(foundBuffer, foundAt) : Number.POSITIVE_INFINITY
   }
 
   /**

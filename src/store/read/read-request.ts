@@ -1,3 +1,5 @@
+import type { Range } from '../files/range-set.ts'
+
 /**
  * Result of reading a queue. The names are those of RocketMQ's GetMessageStatus, except 'loading':
  * call `load`, then read again.
@@ -48,6 +50,11 @@ export interface ReadRequest {
    * Whether to read the uncompacted records from the log instead of segments. The offset must be at least `logStart`.
    */
   readonly isFromLog?: boolean
+  /**
+   * A range of the log that the caller is reading for many queues. It is loaded in whole blocks, and only the first
+   * message of the read may be behind it.
+   */
+  readonly sharedRange?: Range | undefined
 }
 
 /** Records of a queue that come from outside the log, such as from a segment, in the log's record format. */

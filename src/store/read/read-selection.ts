@@ -14,6 +14,7 @@ export class ReadSelection {
   #hotBytesMax = 0
   #coldCountMax = 0
   #coldBytesMax = 0
+  #sharedEnd = Number.POSITIVE_INFINITY
   readonly #limits: ReadLimits
   readonly #logEnd: () => number
 
@@ -29,8 +30,9 @@ export class ReadSelection {
   }
 
   /** Sets the read's count and size limits. They never exclude the first message. */
-  setLimits({ bytesMax, countMax }: ReadRequest): void {
+  setLimits({ bytesMax, countMax, sharedRange }: ReadRequest): void {
     const limits = this.#limits
+    this.#sharedEnd = sharedRange?.end ?? Number.POSITIVE_INFINITY
     this.hotFrom = this.#logEnd() - limits.hotDistanceBytes
     this.#hotCountMax = Math.min(countMax, limits.hotCountMax)
     this.#hotBytesMax = Math.min(bytesMax, limits.hotBytesMax)
@@ -40,6 +42,7 @@ export class ReadSelection {
 
   /** Maximum message count of a read at this log offset. Old (cold) messages have their own limits. */
   countMaxAt(physicalOffset: number): number {
+    if (physicalOffset >= this.#sharedEnd) return 0
     return physicalOffset >= this.hotFrom ? this.#hotCountMax : this.#coldCountMax
   }
 
