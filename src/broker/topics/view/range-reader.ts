@@ -1,7 +1,7 @@
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { MessageReader } from '../../../store/read/message-reader.ts'
-import type { MessageFilter } from '../../../store/read/read-request.ts'
+import type { MessageFilter, ReadRequest } from '../../../store/read/read-request.ts'
 import type { QueueView } from './queue-view.ts'
 import { RecordCursor } from './record-cursor.ts'
 
@@ -22,6 +22,7 @@ export interface QueueRangeRequest {
   readonly filter?: MessageFilter | undefined
   /** Whether batches are returned unsplit, as stored. The first may then begin before `from`. Default: false. */
   readonly isWhole?: boolean
+  readonly sharedRange?: ReadRequest['sharedRange']
 }
 
 /**
@@ -49,7 +50,7 @@ export class RangeReader {
    */
   read(view: QueueView, range: QueueRangeRequest): Promise<void> | undefined {
     const loading = this.locate(view, range)
-    const { slices } = this.#reader as MessageReader
+    const { slices } = this.#messageReader()
     this.#reusedBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
     this.buffer = this.bytes <= READ_BYTES_MAX ? this.#reusedBuffer : Buffer.allocUnsafeSlow(this.bytes)
     slices.copyTo(this.buffer, 0)
@@ -59,15 +60,15 @@ export class RangeReader {
 
   /** Finds a range's first messages without copying them. Call `scanNext` before anything else reads from the store. */
   locate(view: QueueView, range: QueueRangeRequest): Promise<void> | undefined {
-    const { bytesMax, countMax, end, filter, from, isWhole = false } = range
-    this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
-    const reader = this.#reader
+    const { bytesMax, countMax, end, filter, from, isWhole = false, sharedRange } = range
+    const reader = this.#messageReader()
     const request = {
       queueOffset: from,
       countMax: countMax ?? READ_COUNT_MAX,
       bytesMax: Math.min(bytesMax, READ_BYTES_MAX),
       filter,
       isWhole,
+      sharedRange,
     }
     const status = view.read(request, reader, end)
     this.next = reader.nextBeginOffset
@@ -80,5 +81,15 @@ export class RangeReader {
   /** Reads the next of the records that `locate` has found. Their sizes add up to `bytes`. */
   scanNext(record: RecordScan): void {
     this.#cursor?.next(record)
+  }
+
+  /** See `MessageReader.smallRecordAt`. */
+  smallRecordAt({ queue }: QueueView, offset: number): number {
+    return this.#messageReader().smallRecordAt(queue, offset)
+  }
+
+  #messageReader(): MessageReader {
+    this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
+    return this.#reader
   }
 }

@@ -8,6 +8,7 @@ import type { PeerLink } from '../../../transport/peer-link.ts'
 import type { BodyPart, ProduceHead, ProducePart } from './codec/produce-parts.ts'
 import { RequestSplitter } from './codec/request-splitter.ts'
 import type { WireWriter } from './codec/wire-writer.ts'
+import { RangeSharing } from './fetch/fetch-round.ts'
 
 /** Reading pauses when this many requests, or `POSTPONED_BYTES_MAX` of them, wait for an earlier request. */
 const POSTPONED_COUNT_MAX = 64
@@ -50,6 +51,7 @@ export class KafkaConnection extends PeerConnection {
   isDirect = false
   /** Called before a request that needs a login, if the client has not used SASL. */
   onMissingLogin: (() => void) | undefined
+  readonly rangeSharing = new RangeSharing()
   readonly requests: RequestSplitter
   readonly #link: PeerLink
   readonly #sink: RequestSink

@@ -9,6 +9,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { BatchMemory } from './batch-memory.ts'
 import type { BatchWriter } from './batch-writer.ts'
 import type { FetchRequest } from './fetch-api.ts'
+import { FetchRound, type Turn } from './fetch-round.ts'
 import type { FetchedPartition, FetchedTopic } from './fetched-partition.ts'
 import { unreadableCode } from './readable.ts'
 
@@ -84,20 +85,57 @@ export class FetchReader {
     let open = isTakingTurns ? this.#rotatedPartitions(partitions) : partitions
     if (this.#connection.room?.isTight && open[0]) await this.#awaitMemory(open[0])
     while (open.length > 0) {
-      const shareBytes = (this.#bytesMax() - this.bytes) / (isTakingTurns ? open.length : 1)
-      for (const partition of open) {
-        if (this.#isAtLimit()) return
-        await this.#readPart(partition, shareBytes)
-        while (!isTakingTurns && this.#mayRead(partition) && !this.#isAtLimit())
-          await this.#readPart(partition, shareBytes)
-      }
+      const bytesBefore = this.bytes
+      const shareBytes = (this.#bytesMax() - bytesBefore) / (isTakingTurns ? open.length : 1)
+      const round = new FetchRound(shareBytes, isTakingTurns ? await this.#logOffsetsOf(open) : [])
+      if (!(await this.#readRound(open, round, isTakingTurns))) return
       open = open.filter((partition) => this.#mayRead(partition))
+      // Leave the next range to the next fetch if only a part of it would fit.
+      if (round.range && this.bytes + (this.bytes - bytesBefore) > this.#bytesMax()) {
+        this.isComplete = true
+        return
+      }
     }
   }
 
   /** Frees the batch memory. Called after the response is encoded. */
   release(): void {
     this.#memory.release()
+  }
+
+  /** @returns false if the response has reached a limit */
+  async #readRound(
+    partitions: readonly FetchedPartition[],
+    round: FetchRound,
+    isTakingTurns: boolean,
+  ): Promise<boolean> {
+    for (const [index, partition] of partitions.entries()) {
+      const turn = round.turnOf(index)
+      if (!turn) continue
+      do {
+        if (this.#isAtLimit()) return false
+        await this.#readPart(partition, turn)
+      } while (this.#mayRead(partition) && (!isTakingTurns || this.#hasMoreInRange(partition, turn)))
+    }
+    return true
+  }
+
+  /** Returns where the partitions continue in the log, or nothing if they must not share a range. */
+  async #logOffsetsOf(partitions: readonly FetchedPartition[]): Promise<number[]> {
+    const { rangeSharing, room } = this.#connection
+    const logOffsets: number[] = []
+    if (room?.isTight || !rangeSharing.allows(partitions.length)) return logOffsets
+    for (const { next, view } of partitions) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      logOffsets.push(this.#parts.broker.views.ranges.smallRecordAt(view, next))
+    }
+    rangeSharing.record(logOffsets)
+    return logOffsets
+  }
+
+  #hasMoreInRange({ next, view }: FetchedPartition, { range, readsWholeRange }: Turn): boolean {
+    if (!range || !readsWholeRange) return false
+    return this.#parts.broker.views.ranges.smallRecordAt(view, next) < range.end
   }
 
   #bytesMax(): number {
@@ -133,13 +171,13 @@ export class FetchReader {
   }
 
   /** Reads from a partition once, or starts loading the remote data that the next read needs. */
-  async #readPart(partition: FetchedPartition, shareBytes: number): Promise<void> {
+  async #readPart(partition: FetchedPartition, turn: Turn): Promise<void> {
     const { broker } = this.#parts
     if (this.#slices.isDue(STEPS_PER_CLOCK_READ)) await this.#slices.pause()
     try {
       for (partition.check(); this.#mayRead(partition); partition.check()) {
         if (partition.view.loadRemote(partition.next)) break
-        const loading = this.#readNow(partition, shareBytes)
+        const loading = this.#readNow(partition, turn)
         if (!loading) break
         const beganMs = broker.host.clock.monoMs()
         await loading
@@ -162,7 +200,7 @@ export class FetchReader {
   }
 
   /** Reads records from memory into batches. @returns a promise if they must be loaded first */
-  #readNow(partition: FetchedPartition, shareBytes: number): Promise<void> | undefined {
+  #readNow(partition: FetchedPartition, turn: Turn): Promise<void> | undefined {
     const { broker, writer } = this.#parts
     const { quotas } = broker
     const { ranges } = broker.views
@@ -170,7 +208,7 @@ export class FetchReader {
     const { bytes: bytesBefore, view } = partition
     const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
     const leftBytes = Math.min(allowedBytes, this.#bytesMax() - this.bytes)
-    const turnBytes = Math.max(shareBytes, BATCHES_PER_ROUND * this.#wholeBytes)
+    const turnBytes = Math.max(turn.bytes, BATCHES_PER_ROUND * this.#wholeBytes)
     const filter = copyFilterOf(broker.retryOwners, this.#connection.caller, {
       topic: view.queue.topic,
       use: 'consume',
@@ -178,9 +216,10 @@ export class FetchReader {
     const loading = ranges.locate(view, {
       from: partition.next,
       bytesMax: Math.max(Math.min(leftBytes, turnBytes), READ_BYTES_MIN),
-      countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
+      countMax: turn.countMax ?? (quotas.has('pull') ? QUOTA_COUNT_MAX : undefined),
       filter,
       isWhole: !filter && !this.#partitionsToUnpack?.has(partition),
+      sharedRange: turn.range,
     })
     if (loading) {
       const { next } = ranges
