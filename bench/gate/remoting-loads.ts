@@ -131,11 +131,9 @@ function batchesOf(body: Buffer): Buffer[] {
 /** Returns a load whose connections each repeat one of the chunks. */
 export function sending(gate: GateBroker, count: number, chunks: readonly Buffer[]): () => Promise<number> {
   const connections = Array.from({ length: CONNECTIONS }, () => gate.connect('remoting'))
-  // the baseline for any machine includes a copy of each small chunk
-  const next = (chunk: Buffer): Buffer => (count === SMALL_COUNT ? Buffer.from(chunk) : chunk)
   return () =>
     gate.storing(count, () => {
       for (let i = 0; i < count / MESSAGES_A_CHUNK; i++)
-        connections[i % CONNECTIONS]?.feed(next(chunks[i % chunks.length] as Buffer))
+        connections[i % CONNECTIONS]?.feed(chunks[i % chunks.length] as Buffer)
     })
 }
