@@ -10,7 +10,8 @@ import { parseArgs } from 'node:util'
 import { growthOf, writeBaseline } from './gate/baseline.ts'
 import type { LoadGroup } from './gate/gate-broker.ts'
 import { grpcLoads } from './gate/grpc-loads.ts'
-import { fetchLoads, produceLoads } from './gate/kafka-loads.ts'
+import { fetchLoads, produceLoads, wideFetchLoads } from './gate/kafka-loads.ts'
+import { mqttLoads } from './gate/mqtt-loads.ts'
 import { type Parts, referenceUs } from './gate/reference.ts'
 import { backlogLoads, largeLoads, signedLoads, smallLoads } from './gate/remoting-loads.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
@@ -22,7 +23,7 @@ if (options.write) requireCommittedTree()
 
 const GROUPS = [
   ...[smallLoads, largeLoads, backlogLoads, signedLoads],
-  ...[produceLoads, fetchLoads, grpcLoads],
+  ...[produceLoads, fetchLoads, wideFetchLoads, grpcLoads, mqttLoads],
 ]
 
 /**

@@ -22,7 +22,7 @@ export const LITTLE_MEMORY: Readonly<Record<string, string>> = {
   cacheMemoryBytes: String(1024 ** 2),
 }
 
-const PORTS = { remoting: 10_911, grpc: 8081, kafka: 9092 }
+export const PORTS = { remoting: 10_911, grpc: 8081, kafka: 9092, mqtt: 1883 }
 const WAIT_MS_MAX = 60_000
 
 /** Loads that share a broker, and run in turns. Each returns its CPU time per message, in microseconds. */
@@ -38,12 +38,13 @@ export class GateBroker {
   readonly broker: NonNullable<System['broker']>
   readonly #system: System
   readonly #net: LoopNet
+  #queueCount = 0
 
   private constructor(system: System, net: LoopNet) {
     this.broker = system.broker ?? assert.fail('the broker has not started')
     this.#system = system
     this.#net = net
-    this.broker.topics.put(topicConfig(TOPIC, { readQueueNums: QUEUES, writeQueueNums: QUEUES }))
+    this.setQueueCount(QUEUES)
   }
 
   static async start(
@@ -68,6 +69,11 @@ export class GateBroker {
     const system = new System({ host, config, processId: 1, hasNamesrv: false, hasBroker: true })
     await system.start()
     return new GateBroker(system, net)
+  }
+
+  setQueueCount(count: number): void {
+    this.#queueCount = count
+    this.broker.topics.put(topicConfig(TOPIC, { readQueueNums: count, writeQueueNums: count }))
   }
 
   connect(protocol: keyof typeof PORTS): LoopConnection {
@@ -101,7 +107,7 @@ export class GateBroker {
 
   #storedCount(): number {
     let count = 0
-    for (let queueId = 0; queueId < QUEUES; queueId++) count += this.endOf(queueId)
+    for (let queueId = 0; queueId < this.#queueCount; queueId++) count += this.endOf(queueId)
     return count
   }
 }
