@@ -21,7 +21,7 @@ const PLAIN: Shape = { partitions: QUEUES, requests: 48, records: Array(15).fill
 const ZSTD: Shape = { partitions: QUEUES, requests: 8, records: orders(140), compression: 'zstd' }
 
 /** Batches of about 600 B. Those of a partition lie far apart in the log. */
-const WIDE: Shape = { partitions: 1000, requests: 6, records: [{ value: LARGE_BODY.subarray(0, 530) }] }
+const WIDE: Shape = { partitions: 1000, requests: 5, records: [{ value: LARGE_BODY.subarray(0, 530) }] }
 
 const SETTINGS = { ...LITTLE_MEMORY, kafkaWholeBatches: 'ALL' }
 
@@ -42,7 +42,7 @@ export function wideFetchLoads(): Promise<LoadGroup> {
   return backlog('Kafka fetch from files, 1,000 partitions', WIDE, 20)
 }
 
-/** The backlog must fit into one response, which has at most 4 MiB. */
+/** The backlog must have at most 4 MiB in the log, so that it fits into one response. */
 async function backlog(name: string, shape: Shape, warmRounds: number): Promise<LoadGroup> {
   const gate = await GateBroker.start(SETTINGS)
   gate.setQueueCount(shape.partitions)
