@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { logEndOf } from '../store/segments/segment-files.ts'
+import type { DiskOp } from '../base/host/simulated/disk-faults.ts'
+import { logEndOf, secondDirectoryCopyPath } from '../store/segments/segment-files.ts'
 import { HistoryAdopter } from './history-adopter.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
@@ -22,6 +23,43 @@ describe('a store and its history', () => {
     await tier.clock.advance(200_000)
     assert.deepEqual([tier.store.segments.bytes, await tier.bodies('a'), tier.status.faults], [0, sent, []])
   })
+
+  it('syncs the second copy of a directory off the event loop, before the segment can leave the disk', async () => {
+    const tier = new TestTier()
+    const syncs: (() => void)[] = []
+    const endDelay = tier.disk.delay(
+      ({ kind, path }) => kind === 'datasync' && path.endsWith('.copy'),
+      () => new Promise((resolve) => syncs.push(resolve)),
+    )
+    const sent = await tier.send('a', 100)
+    await tier.offload()
+    const segment = tier.store.segments.runsOf({ topic: 'a', queueId: 0 })[0]?.segment
+    assert.deepEqual([syncs.length, segment?.object, segment?.isRemote], [1, undefined, false])
+    endDelay()
+    for (const resolve of syncs) resolve()
+    await tier.clock.advance(30_000)
+    assert.deepEqual([segment?.isRemote, await tier.bodies('a'), tier.problems], [true, sent, []])
+  })
+
+  for (const fault of ['a full disk', 'a kill'])
+    it(`writes the second copy of a directory again after ${fault}`, async () => {
+      let tier = new TestTier()
+      const isCopy = ({ kind, path }: DiskOp): boolean => kind === 'write' && path.endsWith('.copy')
+      const endFault =
+        fault === 'a kill' ? tier.disk.delay(isCopy, () => new Promise(() => undefined)) : undefined
+      let failureCount = 0
+      if (!endFault) tier.disk.fail((op) => isCopy(op) && failureCount++ === 0, 'ENOSPC')
+      const sent = await tier.send('a', 100)
+      await tier.offload()
+      if (endFault) tier = tier.afterKill()
+      await tier.clock.advance(30_000)
+      const { segments, settings } = tier.store
+      for (const { layout, name, object } of segments.all.filter(({ isRemote }) => isRemote)) {
+        const copy = tier.disk.statSync(secondDirectoryCopyPath(settings.rootDir, name))
+        assert.equal(copy?.sizeBytes, layout.directoryBytes, object)
+      }
+      assert.deepEqual([segments.local.length, await tier.bodies('a')], [0, sent])
+    })
 
   it('becomes the owner although the manifest names a lost object [sweep]', async () => {
     let tier = new TestTier()

@@ -139,6 +139,9 @@ export class HistoryAdopter {
     notes: Record<string, string>,
   ): Promise<Record<'cut' | 'unknown', HistoryEntry[]>> {
     const { segments } = this.#store
+    const names = new Set(entries.map(({ name }) => name))
+    const uploaded = segments.all.filter(({ name, object }) => object === undefined && names.has(name))
+    if (uploaded.length > 0) await segments.beforeStop(() => segments.remote.prepareDirectories(uploaded))
     await segments.settled()
     const own = new Map(segments.all.map((segment) => [segment.name, segment]))
     const objects = new Map<Segment, string>()

@@ -52,16 +52,35 @@ export class RemoteSegments {
     return this.#parts.folder.syncNames()
   }
 
+  /**
+   * Does the writes of `backUpDirectory` ahead, without blocking the event loop. Call it before the segments get their
+   * object keys: until then, no eviction can rely on a copy that is not durable yet. Only logs errors.
+   */
+  async prepareDirectories(segments: readonly Segment[]): Promise<void> {
+    const { folder } = this.#parts
+    try {
+      for (const segment of segments)
+        if (segment.named.length > 0) await folder.saveSecondDirectory(entryOf(segment))
+      await folder.syncNames()
+    } catch (error) {
+      this.#logFailedCopy(error)
+    }
+  }
+
   /** Writes a second local copy of a segment's table of contents. Ignores errors; the scrubber retries later. */
   backUpDirectory(segment: Segment): void {
     try {
       if (segment.named.length > 0) this.#parts.folder.copyDirectory(entryOf(segment))
     } catch (error) {
-      this.#parts.log.warn(
-        { error: messageOf(error) },
-        'could not copy the directory of a segment; retrying later',
-      )
+      this.#logFailedCopy(error)
     }
+  }
+
+  #logFailedCopy(error: unknown): void {
+    this.#parts.log.warn(
+      { error: messageOf(error) },
+      'could not copy the directory of a segment; retrying later',
+    )
   }
 
   /** Deletes a damaged local segment file if the bucket has the segment, so that reads use the bucket instead. */

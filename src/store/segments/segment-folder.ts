@@ -164,6 +164,13 @@ export class SegmentFolder {
     await overwrite(this.#host.disk, secondDirectoryCopyPath(this.#place.rootDir, name), sealed)
   }
 
+  /** Writes the second copy of the table of contents of a local segment. Call `syncNames` afterwards. */
+  async saveSecondDirectory(entry: FileEntry): Promise<void> {
+    const sealed = this.#spareDirectory(entry)
+    if (sealed)
+      await overwrite(this.#host.disk, secondDirectoryCopyPath(this.#place.rootDir, entry.name), sealed)
+  }
+
   /** Guesses a segment's manifest entry from its file, for use when the manifest is lost. The guess can be wrong. */
   guessEntry(name: string): FileEntry {
     const bytes = this.sizeOf(name)
