@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from './host/simulated/virtual-clock.ts'
-import { SLICES_MS_PER_TURN, STEPS_PER_CLOCK_READ, WorkSlices } from './work-slices.ts'
+import { BULK_MS_MIN, SLICES_MS_PER_TURN, STEPS_PER_CLOCK_READ, WorkSlices } from './work-slices.ts'
 
 interface Job {
   readonly steps: number
@@ -34,6 +34,25 @@ async function turnsOf(jobs: readonly Job[]): Promise<number[][]> {
   return turns.filter((turn) => turn.length > 0)
 }
 
+/** Returns the times of a bulk job's slices, in turns whose other work takes these times. */
+async function bulkSlicesMs(othersMs: readonly number[]): Promise<number[]> {
+  const clock = new VirtualClock(0)
+  const slices = new WorkSlices(clock, Number.POSITIVE_INFINITY, true)
+  const lengthsMs: number[] = []
+  const work = async (): Promise<void> => {
+    await slices.pause()
+    for (const otherMs of othersMs) {
+      const beganMs = clock.monoMs()
+      while (!slices.isDue(STEPS_PER_CLOCK_READ)) clock.pass(1 / 128)
+      lengthsMs.push(clock.monoMs() - beganMs)
+      clock.pass(otherMs)
+      await slices.pause()
+    }
+  }
+  await Promise.all([work(), clock.settle()])
+  return lengthsMs
+}
+
 describe('WorkSlices', () => {
   it('ends a slice after its steps while no time passes', async () => {
     const lengths = async (job: Job): Promise<number[]> => (await turnsOf([job])).map((turn) => turn.length)
@@ -54,5 +73,18 @@ describe('WorkSlices', () => {
       turns.map((turn) => turn.join('')),
       ['0000', '1111', '2222', '0000', '1111', '2222'],
     )
+  })
+
+  it('gives bulk work half of each turn, within limits', async () => {
+    const lastMs = async (otherMs: number) => (await bulkSlicesMs(Array(20).fill(otherMs))).at(-1)
+    assert.deepEqual(
+      [await lastMs(0), await lastMs(1), await lastMs(50)],
+      [BULK_MS_MIN, 1, SLICES_MS_PER_TURN],
+    )
+  })
+
+  it('lengthens only one bulk slice after a single long turn', async () => {
+    const factors = (await bulkSlicesMs([0, 100, 0, 0, 0])).map((ms) => ms / BULK_MS_MIN)
+    assert.deepEqual(factors, [1, 1, 2, 1, 1])
   })
 })

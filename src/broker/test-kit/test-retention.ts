@@ -100,6 +100,7 @@ interface Options {
   readonly isSlave?: boolean
   readonly features?: readonly FeatureFactory[]
   readonly appendsCrc?: boolean
+  readonly fileBytes?: number
   /** Default: 4, the last level at which records are carried. */
   readonly level?: number
 }
@@ -132,7 +133,7 @@ export class TestRetention {
       settings: { isSlave: options.isSlave ?? false },
       features: this.features,
       store: {
-        commitLogFileBytes: FILE_BYTES,
+        commitLogFileBytes: options.fileBytes ?? FILE_BYTES,
         consumeQueueFileBytes: 4000,
         index: undefined,
         retention,

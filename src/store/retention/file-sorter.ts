@@ -60,6 +60,8 @@ export interface SortJob {
   readonly isExpired: boolean
   /** Whether to sort in small time slices, so that sends are hardly delayed. The sort may then fall behind. */
   readonly isGentle?: boolean
+  /** Whether the disk has enough space, so that the job can run as bulk work (`WorkSlices`). */
+  readonly isBulk?: boolean
 }
 
 interface QueueState {
@@ -100,7 +102,11 @@ export class FileSorter {
     this.#job = job
     this.#start = files.firstOffset
     this.#end = files.firstOffset + files.fileBytes
-    this.#slices = new WorkSlices(job.host.clock, job.isGentle ? LOW_PRIORITY_STEPS.walk : STEPS_PER_SLICE)
+    this.#slices = new WorkSlices(
+      job.host.clock,
+      job.isGentle ? LOW_PRIORITY_STEPS.walk : STEPS_PER_SLICE,
+      job.isBulk,
+    )
   }
 
   /** The topics that had records in the file, to which the retention rules were applied. */
@@ -252,12 +258,15 @@ export class FileSorter {
   }
 
   #newWriter(label: string, isTiered: boolean): SegmentWriter {
-    const { host, store } = this.#job
+    const { host, isBulk, isGentle, store } = this.#job
     const options = { logEnd: this.#end, label, ...(isTiered && { fileBytes: TIERED_FILE_BYTES }) }
     const keysOf = store.settings.index && storedKeysOf
     const writer = this.#isDryRun
       ? dryRunWriter({ random: host.random, slices: this.#slices, keysOf }, options)
-      : store.segments.writer(options, this.#job.isGentle ? LOW_PRIORITY_STEPS.writer : undefined)
+      : store.segments.writer(options, {
+          isBulk,
+          stepsPerSlice: isGentle ? LOW_PRIORITY_STEPS.writer : undefined,
+        })
     this.#writers.set(label, writer)
     return writer
   }

@@ -60,16 +60,19 @@ export class ReclaimStep {
    * @returns the new segments
    */
   async rewrite(old: readonly Segment[], isWanted = (): boolean => true): Promise<Segment[]> {
-    const { host, store } = this.#context
+    const { host, isBulk, store } = this.#context
     const { segments } = store
     await this.drop()
-    const slices = new WorkSlices(host.clock)
+    const slices = new WorkSlices(host.clock, undefined, isBulk)
     const runs = old.flatMap((segment) => segment.runs)
     if (old.length > 1) runs.sort((one, other) => one.from - other.from)
-    const writer = segments.writer({
-      logEnd: highestOf(old.map(({ logEnd }) => logEnd)),
-      label: old[0]?.label ?? '',
-    })
+    const writer = segments.writer(
+      {
+        logEnd: highestOf(old.map(({ logEnd }) => logEnd)),
+        label: old[0]?.label ?? '',
+      },
+      { isBulk },
+    )
     try {
       for (const [index, run] of runs.entries()) {
         // Do not keep an empty run for traces (bodiless record copies), so that a segment with only those can go.

@@ -355,9 +355,10 @@ export class Reclaimer {
     const { host, store } = this.#parts
     const rules = retentionRules.rules()
     const survey = await surveySegments(store.segments, { rules, expiredEnd }, new WorkSlices(host.clock))
+    const isBulk = this.pressure() === 'none'
     // With a bucket, every log file is sorted, so sort at low priority unless the disk is filling.
-    const isGentle = store.tier !== undefined && this.pressure() === 'none'
-    return { host, store, retentionRules, rules, expiredEnd, isExpired, isGentle, survey }
+    const isGentle = store.tier !== undefined && isBulk
+    return { host, store, retentionRules, rules, expiredEnd, isExpired, isBulk, isGentle, survey }
   }
 
   #stateOf(

@@ -259,9 +259,10 @@ export class Segments {
     return result
   }
 
-  writer(options: WriterOptions, stepsPerSlice = RUNS_PER_SLICE): SegmentWriter {
+  /** The second argument has the parameters of its `WorkSlices`. */
+  writer(options: WriterOptions, { stepsPerSlice = RUNS_PER_SLICE, isBulk = false } = {}): SegmentWriter {
     const { host, keysOf } = this.#parts
-    const slices = new WorkSlices(host.clock, stepsPerSlice)
+    const slices = new WorkSlices(host.clock, stepsPerSlice, isBulk)
     const { isDeleted } = this.#table
     return new SegmentWriter(
       {

@@ -150,7 +150,7 @@ export class Compactor {
       ...this.#parts,
       reads: new QueueReads(store, { awaitsRepairs: false }),
       walk: new KeyCursor(),
-      slices: new WorkSlices(store.clock, STEPS_PER_SLICE),
+      slices: new WorkSlices(store.clock, STEPS_PER_SLICE, round.urgency === 'none'),
       keyMemoryBytes: keyMemoryOf(memoryBytes),
       seed: random.u32(),
       giveWay: () => {

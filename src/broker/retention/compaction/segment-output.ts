@@ -23,6 +23,7 @@ export class SegmentOutput {
   hasCommitted = false
   readonly #store: MessageStore
   readonly #options: { readonly logEnd: number; readonly label: string }
+  readonly #isBulk: boolean
   readonly #initialWritableBytes: number
   #writableBytes: number
   #bytes = 0
@@ -32,18 +33,19 @@ export class SegmentOutput {
    * @throws MqError busy
    */
   static async open(store: MessageStore, round: CompactionRound, label: string): Promise<SegmentOutput> {
-    const output = new SegmentOutput(store, label)
+    const output = new SegmentOutput(store, label, round.urgency === 'none')
     if ((await round.whenDurable(output.#options.logEnd)) && (await store.retentionRules?.whenSettled()))
       return output
     throw new MqError('busy', 'the log or the settings of topics are not durable yet')
   }
 
-  private constructor(store: MessageStore, label: string) {
+  private constructor(store: MessageStore, label: string, isBulk: boolean) {
     this.#store = store
+    this.#isBulk = isBulk
     this.#options = { logEnd: store.confirmedEnd, label }
     this.#writableBytes = writableBytesOf(store.diskSpace())
     this.#initialWritableBytes = this.#writableBytes
-    this.writer = store.segments.writer(this.#options)
+    this.writer = store.segments.writer(this.#options, { isBulk })
   }
 
   /** @throws MqError busy if the commits have taken so much space that log files should be freed first */
@@ -93,7 +95,7 @@ export class SegmentOutput {
     await this.#store.segments.commit({ add, starts: this.starts.splice(0) })
     this.hasCommitted = true
     this.conditions.clear()
-    this.writer = this.#store.segments.writer(this.#options)
+    this.writer = this.#store.segments.writer(this.#options, { isBulk: this.#isBulk })
     this.#writableBytes = writableBytesOf(this.#store.diskSpace())
     this.#bytes = 0
   }

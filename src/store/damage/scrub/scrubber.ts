@@ -179,7 +179,7 @@ export class Scrubber {
 
   async #runCheck(check: ScrubCheck, from: string | undefined): Promise<void> {
     const { clock } = this.#host
-    const slices = new WorkSlices(clock)
+    const slices = new WorkSlices(clock, undefined, true)
     const { lastPassEndMs } = this.#progress
     const { name } = check
     this.#progress = { lastPassEndMs, name, position: from }
