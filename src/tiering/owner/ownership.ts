@@ -9,7 +9,7 @@ import { ObjectFault, orFault, writeManifest } from '../format/manifest-log.ts'
 import { readBase } from '../format/spares.ts'
 import type { LoadedManifest, SnapshotBase } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
-import { ObjectWriter } from '../upload/object-writer.ts'
+import { writeDocument } from '../upload/object-writer.ts'
 import { probeBucket } from './probe.ts'
 import { SavedTierIdentity } from './saved-tier-identity.ts'
 import { archiveEndOf, CLAIM_REFUSALS, evaluateClaim } from './verdict.ts'
@@ -152,7 +152,7 @@ export class BucketOwnership {
     const history = await historyUpTo(bucket, last.history, validEnd)
     const historyKey =
       highestLogEndOf(last.history) > validEnd
-        ? await new ObjectWriter(bucket, random, epoch).writeDocument(history)
+        ? await writeDocument(bucket, random, epoch, history)
         : last.manifest.history
     const lostBytes = archiveEndOf(last) - validEnd
     if (lostBytes > 0)

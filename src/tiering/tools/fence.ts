@@ -11,7 +11,7 @@ import {
   type TierManifest,
 } from '../format/tier-manifest.ts'
 import { SavedTierIdentity } from '../owner/saved-tier-identity.ts'
-import { ObjectWriter } from '../upload/object-writer.ts'
+import { writeDocument } from '../upload/object-writer.ts'
 import { type ManifestSurvey, objectSizesIn, surveyManifests } from './survey.ts'
 
 const ATTEMPTS_MAX = 100
@@ -62,7 +62,7 @@ export async function withHistory(
 ): Promise<TierManifest> {
   return {
     ...manifest,
-    history: await new ObjectWriter(bucket, random, manifest.epoch).writeDocument(history),
+    history: await writeDocument(bucket, random, manifest.epoch, history),
   }
 }
 

@@ -6,8 +6,9 @@ import type { Clock, Logger } from '../../base/host.ts'
 import { mapConcurrently } from '../../base/map-concurrently.ts'
 import { STEPS_PER_CLOCK_READ, WorkSlices } from '../../base/work-slices.ts'
 import type { ArchivedFile, Extent } from '../format/tier-manifest.ts'
-import { chunksOf, type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
+import { type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
+import type { FilePart, PartReader } from './part-reader.ts'
 
 /** Files below this size are compared by content, and their changes are uploaded together in one object. */
 const LARGE_FILE_BYTES = 1024 * 1024
@@ -106,12 +107,12 @@ export class FileArchive {
     keys: readonly OpenFile[],
   ): Promise<SnapshotFile> {
     const { clock, log } = this.#parts
-    const stamp = cut.stamp ?? (await digestOf(cut))
+    const stamp = cut.stamp ?? (await digestOf(cut, this.#parts.writer.reader))
     if (known && stamp === this.#stamps.get(known))
       return { ...cut, stamp, bytes: known.bytes, hasHiddenHashes: known.hasHiddenHashes }
     const plain = Buffer.allocUnsafe(cut.bytes)
     let filled = 0
-    for await (const chunk of chunksOf([cut])) filled += chunk.copy(plain, filled)
+    for await (const chunk of this.#parts.writer.reader.chunksOf([cut])) filled += chunk.copy(plain, filled)
     const [steps, slices] = [encryptingHashes(cut.path, plain, keys), new WorkSlices(clock)]
     let step = steps.next()
     for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
@@ -146,11 +147,13 @@ export class FileArchive {
     if (known && stamp !== undefined && stamp === this.#stamps.get(known)) return change(known.sha256, known)
     const hash = createHash('sha256')
     const knownBytes = Math.min(known?.bytes ?? 0, bytes)
-    for await (const chunk of chunksOf([{ ...cut, bytes: knownBytes }])) hash.update(chunk)
+    for await (const chunk of this.#parts.writer.reader.chunksOf([{ ...cut, bytes: knownBytes }]))
+      hash.update(chunk)
     const hasGrown =
       known?.sha256 === hash.copy().digest('hex') &&
       (knownBytes === bytes || known.extents.length < EXTENTS_MAX)
-    for await (const chunk of chunksOf([restOf(cut, knownBytes)])) hash.update(chunk)
+    for await (const chunk of this.#parts.writer.reader.chunksOf([restOf(cut, knownBytes)]))
+      hash.update(chunk)
     const sha256 = hash.digest('hex')
     // Reuse the upload of any file with the same content, as when a table's old version becomes its .bak file.
     return change(sha256, hasGrown ? known : this.files.find((file) => file.sha256 === sha256))
@@ -161,8 +164,8 @@ function restOf(part: FilePart, from: number): FilePart {
   return { bytes: part.bytes - from, read: (target, at) => part.read(target, from + at) }
 }
 
-async function digestOf(part: FilePart): Promise<string> {
+async function digestOf(part: FilePart, reader: PartReader): Promise<string> {
   const hash = createHash('sha256')
-  for await (const chunk of chunksOf([part])) hash.update(chunk)
+  for await (const chunk of reader.chunksOf([part])) hash.update(chunk)
   return hash.digest('hex')
 }

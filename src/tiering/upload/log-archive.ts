@@ -5,8 +5,9 @@ import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { LogPiece } from '../format/tier-manifest.ts'
 import { LocalTopicFilter, omitsUploadableTopic } from './local-topic-filter.ts'
-import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
+import { type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
+import type { FilePart } from './part-reader.ts'
 
 const PIECE_BYTES = 32 * 1024 * 1024
 /** Uploaded log pieces below this size are merged into one object when a slowly growing log has left many. */

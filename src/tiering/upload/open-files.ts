@@ -1,7 +1,7 @@
 import { LossTolerantDisk } from '../../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
-import type { FilePart } from './object-writer.ts'
+import type { FilePart } from './part-reader.ts'
 
 /** Keeps files readable during their upload, although the store may delete them. */
 export class OpenFiles {
@@ -34,7 +34,7 @@ export class OpenFiles {
 
   partOf(path: string, from: number, bytes: number): FilePart {
     const file = this.fileAt(path)
-    return { bytes, read: (target, at) => file.read(target, from + at) }
+    return { bytes, fileAt: from, read: (target, at) => file.read(target, from + at) }
   }
 
   add<Open extends Pick<File, 'closeSync'>>(file: Open): Open {

@@ -60,7 +60,7 @@ export class BucketPublisher {
     const { broker, bucket, catalogue, random, settings } = parts
     const { host, store } = broker
     const { epoch, snapshot } = claimed.manifest
-    const writer = new ObjectWriter(bucket, random, epoch)
+    const writer = new ObjectWriter(bucket, { clock: host.clock, random }, epoch)
     this.published = claimed
     this.sweeper = new BucketSweeper({ clock: host.clock, segments: store.segments, bucket, settings })
     this.maintenance = new HistoryMaintenance({

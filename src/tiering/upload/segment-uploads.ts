@@ -4,8 +4,9 @@ import type { RetentionSnapshot } from '../../store/retention/retention-rules.ts
 import type { Segment } from '../../store/segments/run.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import type { SegmentCopy } from '../format/tier-manifest.ts'
-import { type FilePart, type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
+import { type ObjectWriter, PARALLEL_UPLOADS } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
+import type { FilePart } from './part-reader.ts'
 
 interface SegmentUploadsParts {
   readonly disk: Disk
