@@ -91,14 +91,16 @@ export class TieredBroker {
   /**
    * Makes the complete log files leave the disk. If fileReservedTime stayed 0, their last seconds would be uploaded
    * only once, which is cheaper than in production.
+   * @param sending is awaited before the setting is restored. That syncs on the event loop, behind the deletion
    */
-  async evict(): Promise<void> {
+  async evict(sending?: Promise<unknown>): Promise<void> {
     const namesIn = (folder: string): string[] => readdirSync(join(this.server.dir, folder))
     const lastStart = Math.floor((await this.logEnd()) / this.fileBytes) * this.fileBytes
     const hasOlder = (): boolean => namesIn('commitlog').some((name) => Number(name) < lastStart)
     await this.#call(UPDATE_BROKER_CONFIG, 'fileReservedTime=0')
     await this.#call(DELETE_EXPIRED_COMMITLOG)
     await waitFor('the eviction', () => !hasOlder() && namesIn('commitlog/segments').length === 0)
+    await sending
     await this.#call(UPDATE_BROKER_CONFIG, 'fileReservedTime=72')
   }
 

@@ -86,8 +86,7 @@ async function tieredWindow(broker: TieredBroker, sends: Sends): Promise<Window 
   const before = await uploadsOf(broker)
   const window = await windowOf(broker, sends, async (sending) => {
     await pause(INTERVALS * broker.intervalMs)
-    await broker.evict()
-    await sending
+    await broker.evict(sending)
     await broker.archived()
   })
   const after = await uploadsOf(broker)
