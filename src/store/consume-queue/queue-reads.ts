@@ -17,7 +17,7 @@ import {
   type QueueEntry,
 } from './queue-entry.ts'
 
-/** Entries of a queue read at once from its files. */
+/** Entries of a queue read at once from its files: those of one checksum. */
 const BLOCK_ENTRIES = GROUP_ENTRIES
 
 /** First cache key of queue blocks. Smaller keys belong to blocks of the log. */
@@ -187,12 +187,10 @@ export class QueueReads {
     const fileEntries = queue.files.fileBytes / CQ_ENTRY_BYTES
     this.foundCount = Math.min(this.foundCount, groupEnd(queueOffset, fileEntries) - queueOffset)
     const first = groupStart(queueOffset, fileEntries)
-    const at = this.foundAt - (queueOffset - first) * CQ_ENTRY_BYTES
-    const bit = 1 << (at / CQ_ENTRY_BYTES / GROUP_ENTRIES)
-    if ((block.checked & bit) !== 0) return true
-    const entries = block.buffer.subarray(at, this.foundAt + this.foundCount * CQ_ENTRY_BYTES)
+    if (block.checked !== 0) return true
+    const entries = block.buffer.subarray(0, this.foundAt + this.foundCount * CQ_ENTRY_BYTES)
     if (!this.#log.entryChecksums.has({ entries, first, offsetAt: 0 })) return false
-    block.checked |= bit
+    block.checked = 1
     return true
   }
 

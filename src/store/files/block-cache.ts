@@ -138,7 +138,9 @@ export class BlockCache {
   }
 
   #evictOne(keys: Set<number>): void {
+    // The next `find` of the last block must mark it as used again.
     this.#lastKey = -1
+    this.#lastBlock = undefined
     for (const key of keys) {
       const block = this.#blocks.get(key)
       if (!block?.isUsed) {

@@ -8,7 +8,7 @@ import type { PeerLink } from '../../../transport/peer-link.ts'
 import type { BodyPart, ProduceHead, ProducePart } from './codec/produce-parts.ts'
 import { RequestSplitter } from './codec/request-splitter.ts'
 import type { WireWriter } from './codec/wire-writer.ts'
-import { RangeSharing } from './fetch/fetch-round.ts'
+import { RangeSharing } from './fetch/range-sharing.ts'
 
 /** Reading pauses when this many requests, or `POSTPONED_BYTES_MAX` of them, wait for an earlier request. */
 const POSTPONED_COUNT_MAX = 64

@@ -111,7 +111,6 @@ export class FetchReader {
   ): Promise<boolean> {
     for (const [index, partition] of partitions.entries()) {
       const turn = round.turnOf(index)
-      if (!turn) continue
       do {
         if (this.#isAtLimit()) return false
         await this.#readPart(partition, turn)
@@ -124,7 +123,7 @@ export class FetchReader {
   async #logOffsetsOf(partitions: readonly FetchedPartition[]): Promise<number[]> {
     const { rangeSharing, room } = this.#connection
     const logOffsets: number[] = []
-    if (room?.isTight || !rangeSharing.allows(partitions.length)) return logOffsets
+    if (room?.isTight || !rangeSharing.beginRound(partitions.length)) return logOffsets
     for (const { next, view } of partitions) {
       if (this.#slices.isDue()) await this.#slices.pause()
       logOffsets.push(this.#parts.broker.views.ranges.smallRecordAt(view, next))
@@ -133,6 +132,7 @@ export class FetchReader {
     return logOffsets
   }
 
+  /** Also true if only the next read can find that out. */
   #hasMoreInRange({ next, view }: FetchedPartition, { range, readsWholeRange }: Turn): boolean {
     if (!range || !readsWholeRange) return false
     return this.#parts.broker.views.ranges.smallRecordAt(view, next) < range.end
@@ -215,8 +215,8 @@ export class FetchReader {
     })
     const loading = ranges.locate(view, {
       from: partition.next,
-      bytesMax: Math.max(Math.min(leftBytes, turnBytes), READ_BYTES_MIN),
-      countMax: turn.countMax ?? (quotas.has('pull') ? QUOTA_COUNT_MAX : undefined),
+      bytesMax: turn.bytesMax ?? Math.max(Math.min(leftBytes, turnBytes), READ_BYTES_MIN),
+      countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
       filter,
       isWhole: !filter && !this.#partitionsToUnpack?.has(partition),
       sharedRange: turn.range,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { FetchRound, RangeSharing, SHARING_PARTITIONS_MIN } from './fetch-round.ts'
+import { FetchRound, SHARING_PARTITIONS_MIN } from './fetch-round.ts'
+import { RangeSharing } from './range-sharing.ts'
 
 const MIB = 1024 * 1024
 
@@ -19,12 +20,12 @@ describe('FetchRound', () => {
       assert.equal(new FetchRound(1, offsets).range, undefined)
   })
 
-  it('lets only those partitions wait that the range will soon reach', () => {
+  it('slows only those partitions down that the range will soon reach', () => {
     const others = [-1, 0, 13, 14, 77, 78, Number.POSITIVE_INFINITY].map((at) => at * MIB)
-    const round = new FetchRound(99, [...others, ...spaced(10 * MIB, 600)])
+    const round = new FetchRound(100, [...others, ...spaced(10 * MIB, 600)])
     assert.deepEqual(
-      others.map((_, index) => round.turnOf(index)?.bytes),
-      [0, 99, 4 * MIB, undefined, undefined, 99, 99],
+      others.map((_, index) => round.turnOf(index).bytesMax ?? round.turnOf(index).bytes),
+      [0, 100, 4 * MIB, 50, 50, 100, 100],
     )
   })
 })
@@ -33,7 +34,7 @@ it('RangeSharing pauses if entries are missing in two successive rounds, and the
   const sharing = new RangeSharing()
   const [known, unknown] = [spaced(0, 600), spaced(-1, 0)]
   const round = (logOffsets: number[]): boolean => {
-    const isAllowed = sharing.allows(logOffsets.length)
+    const isAllowed = sharing.beginRound(logOffsets.length)
     if (isAllowed) sharing.record(logOffsets)
     return isAllowed
   }

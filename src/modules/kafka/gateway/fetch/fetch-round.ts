@@ -4,15 +4,8 @@ const RANGE_BYTES = 4 * 1024 * 1024
 /** With fewer partitions in a range, reading it in whole blocks costs more than reading the page of each record. */
 export const SHARING_PARTITIONS_MIN = 128
 
-/** The queue entries of more partitions do not fit into their share of the block cache. */
-const SHARING_PARTITIONS_MAX = 1300
-
-/** If the cache lacks the entries of this share of the partitions in two successive rounds, sharing pauses. */
-const UNKNOWN_SHARE_MAX = 1 / 8
-const PAUSE_ROUNDS = 64
-
-/** A partition that is at most this far ahead of a range waits for it. One that is further ahead would wait too long. */
-const WAITING_DISTANCE_BYTES_MAX = 16 * RANGE_BYTES
+/** A partition that is at most this far ahead of a range gets half of its share, so that the range reaches it. */
+const NEAR_DISTANCE_BYTES_MAX = 16 * RANGE_BYTES
 
 interface LogRange {
   readonly from: number
@@ -21,8 +14,10 @@ interface LogRange {
 
 /** How much a partition may read in a round. */
 export interface Turn {
+  /** Its share of the response. Reads are usually larger, if that saves overhead. */
   readonly bytes: number
-  readonly countMax?: number
+  /** A strict limit. Only the first record may exceed it. */
+  readonly bytesMax?: number
   /** The turn ends at the end of this range. */
   readonly range?: LogRange | undefined
   /** Whether the turn lasts until then, even if that takes several reads. */
@@ -30,7 +25,7 @@ export interface Turn {
 }
 
 /** The turn of a partition whose place in the log is unknown. The next round knows it. */
-const ONE_RECORD: Turn = { bytes: 0, countMax: 1 }
+const ONE_RECORD: Turn = { bytes: 0, bytesMax: 0 }
 
 /**
  * Gives each partition of a fetch its turn in one round. Usually that is an equal share of the response. But small
@@ -43,6 +38,7 @@ export class FetchRound {
   readonly #share: Turn
   readonly #behindRange: Turn
   readonly #inRange: Turn
+  readonly #aheadOfRange: Turn
 
   /** @param logOffsets of each partition, from `RangeReader.smallRecordAt`. Empty if they must not share a range */
   constructor(shareBytes: number, logOffsets: readonly number[]) {
@@ -52,38 +48,18 @@ export class FetchRound {
     this.#share = { bytes: shareBytes }
     this.#behindRange = { bytes: shareBytes, range }
     this.#inRange = { bytes: RANGE_BYTES, range, readsWholeRange: true }
+    this.#aheadOfRange = { bytes: shareBytes, bytesMax: shareBytes / 2 }
   }
 
-  /** @returns undefined if the partition must wait for a later round */
-  turnOf(index: number): Turn | undefined {
+  /** No partition has to wait for the range, because a client can fetch the same offsets again and again. */
+  turnOf(index: number): Turn {
     const { range } = this
-    const logOffset = this.#logOffsets[index] ?? 0
+    const logOffset = this.#logOffsets[index]
+    if (logOffset === undefined) return this.#share
     if (logOffset < 0) return ONE_RECORD
-    if (!range || logOffset >= range.end + WAITING_DISTANCE_BYTES_MAX) return this.#share
-    if (logOffset >= range.end) return undefined
+    if (!range || logOffset >= range.end + NEAR_DISTANCE_BYTES_MAX) return this.#share
+    if (logOffset >= range.end) return this.#aheadOfRange
     return logOffset < range.from ? this.#behindRange : this.#inRange
-  }
-}
-
-/**
- * Decides whether a client's next round may share a range. Such a round needs the queue entries of all partitions. If
- * other readers keep evicting them from the cache, loading them again costs far more than the range saves.
- */
-export class RangeSharing {
-  #hadUnknown = false
-  #pausedRounds = 0
-
-  /** Called once for each round. */
-  allows(partitionCount: number): boolean {
-    if (partitionCount < SHARING_PARTITIONS_MIN || partitionCount > SHARING_PARTITIONS_MAX) return false
-    return this.#pausedRounds-- <= 0
-  }
-
-  /** Called with the log offsets that were found for an allowed round. */
-  record(logOffsets: readonly number[]): void {
-    const hasUnknown = logOffsets.filter((each) => each < 0).length > UNKNOWN_SHARE_MAX * logOffsets.length
-    if (hasUnknown && this.#hadUnknown) this.#pausedRounds = PAUSE_ROUNDS
-    this.#hadUnknown = hasUnknown && !this.#hadUnknown
   }
 }
 

@@ -72,6 +72,18 @@ describe('a fetch of many partitions with small records', () => {
     })
   }
 
+  it('serves the other partitions while many are fetched from the same offset again and again', async (t) => {
+    const { kafka } = await backlog(t, 64 * MIB)
+    const offsets = Array.from({ length: PARTITIONS }, (_, partition) => (partition < 150 ? 0 : 20))
+    for (let fetches = 0; fetches < 3; fetches++) {
+      const all = partitionsOf(await kafka.ask(Fetch, fetchOf('orders', offsets)))
+      assert.deepEqual(
+        all.filter((each) => fetchedBatches(each).length === 0),
+        [],
+      )
+    }
+  })
+
   it('skips a damaged record, and no other', async (t) => {
     const { disk, kafka } = await backlog(t, 64 * MIB)
     const entry = kafka.test.broker.store.queues.existing('orders', 7)?.logEntry(15)
