@@ -4,6 +4,7 @@ import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES } from './consume-queue/queue-entry.ts'
 import { restoreEntry } from './damage/restore-entry.ts'
 import { deleteBelow } from './files/delete-below.ts'
+import { GROUP_ENTRIES } from './files/entry-checksums.ts'
 import { offsetName } from './files/file-sequence.ts'
 import { entryBytes } from './sizes/entry-bytes.ts'
 import { StoreInspector } from './store-inspector.ts'
@@ -37,7 +38,8 @@ describe('A queue with batches', () => {
     assert.equal(test.queue.localStart, 0)
     const reads = [t.mock.method(test.queue.files, 'read'), t.mock.method(test.queue.files, 'readSync')]
     await test.expect(stored, 6000)
-    assert(reads.reduce((sum, read) => sum + read.mock.callCount(), 0) <= 9, 'three reads for each block')
+    const readCount = reads.reduce((sum, read) => sum + read.mock.callCount(), 0)
+    assert(readCount <= 3 * (counts.length / GROUP_ENTRIES), 'three reads for each block')
     assert.equal(test.disk.dataEndSync(`${QUEUE_DIR}/${offsetName(0)}`, 0), 2000 * CQ_ENTRY_BYTES)
   })
 
