@@ -83,18 +83,16 @@ export class FetchReader {
   async read(partitions: readonly FetchedPartition[]): Promise<void> {
     const isTakingTurns = this.#request.maxBytes > this.#bytesMax()
     let open = isTakingTurns ? this.#rotatedPartitions(partitions) : partitions
-    if (this.#connection.room?.isTight && open[0]) await this.#awaitMemory(open[0])
+    const { rangeSharing, room } = this.#connection
+    if (room?.isTight && open[0]) await this.#awaitMemory(open[0])
     while (open.length > 0) {
       const bytesBefore = this.bytes
       const shareBytes = (this.#bytesMax() - bytesBefore) / (isTakingTurns ? open.length : 1)
-      const round = new FetchRound(shareBytes, isTakingTurns ? await this.#logOffsetsOf(open) : [])
+      const mayShare = isTakingTurns && !room?.isTight && rangeSharing.beginRound(open.length)
+      const round = new FetchRound(shareBytes, mayShare ? await this.#logOffsetsOf(open) : [])
       if (!(await this.#readRound(open, round, isTakingTurns))) return
       open = open.filter((partition) => this.#mayRead(partition))
-      // Leave the next range to the next fetch if only a part of it would fit.
-      if (round.range && this.bytes + (this.bytes - bytesBefore) > this.#bytesMax()) {
-        this.isComplete = true
-        return
-      }
+      if (round.range && this.#endsBeforeNextRange(this.bytes - bytesBefore)) return
     }
   }
 
@@ -119,17 +117,22 @@ export class FetchReader {
     return true
   }
 
-  /** Returns where the partitions continue in the log, or nothing if they must not share a range. */
+  /** Returns where the partitions continue in the log. */
   async #logOffsetsOf(partitions: readonly FetchedPartition[]): Promise<number[]> {
-    const { rangeSharing, room } = this.#connection
     const logOffsets: number[] = []
-    if (room?.isTight || !rangeSharing.beginRound(partitions.length)) return logOffsets
     for (const { next, view } of partitions) {
       if (this.#slices.isDue()) await this.#slices.pause()
       logOffsets.push(this.#parts.broker.views.ranges.smallRecordAt(view, next))
     }
-    rangeSharing.record(logOffsets)
+    this.#connection.rangeSharing.record(logOffsets)
     return logOffsets
+  }
+
+  /** Completes the response if only a part of another such range would fit. The next fetch then reads all of it. */
+  #endsBeforeNextRange(rangeBytes: number): boolean {
+    if (this.bytes + rangeBytes <= this.#bytesMax()) return false
+    this.isComplete = true
+    return true
   }
 
   /** Also true if only the next read can find that out. */
