@@ -130,7 +130,7 @@ export class FetchReader {
 
   /** Completes the response if only a part of another such range would fit. The next fetch then reads all of it. */
   #endsBeforeNextRange(rangeBytes: number): boolean {
-    if (this.bytes + rangeBytes <= this.#bytesMax()) return false
+    if (this.bytes < this.#request.minBytes || this.bytes + rangeBytes <= this.#bytesMax()) return false
     this.isComplete = true
     return true
   }

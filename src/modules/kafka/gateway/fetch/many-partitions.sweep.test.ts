@@ -84,6 +84,19 @@ describe('a fetch of many partitions with small records', () => {
     }
   })
 
+  it('reads beyond a range if the client wants more bytes', async (t) => {
+    const { kafka } = await backlog(t, 64 * MIB)
+    const offsets = new Array(PARTITIONS).fill(0)
+    const minBytes = 4 * MIB - 2 * BODY_BYTES
+    // The second fetch finds all queue entries in the cache.
+    for (let fetches = 0; fetches < 2; fetches++) {
+      const all = partitionsOf(
+        await kafka.ask(Fetch, fetchOf('orders', offsets, { minBytes, maxWaitMs: 500 })),
+      )
+      assert.ok(Buffer.concat(all.flatMap(({ records }) => records)).length >= minBytes)
+    }
+  })
+
   it('skips a damaged record, and no other', async (t) => {
     const { disk, kafka } = await backlog(t, 64 * MIB)
     const entry = kafka.test.broker.store.queues.existing('orders', 7)?.logEntry(15)
