@@ -149,7 +149,7 @@ export class TestCli {
    */
   async json<Answer>(...words: readonly string[]): Promise<Answer> {
     const { out, error, exitCode } = await this.run(...words, '--json')
-    if (exitCode !== 0) throw new Error(`ternmq ${words.join(' ')}: ${error}`)
+    if (exitCode !== 0) throw new Error(`ternmq ${words.join(' ')}: ${error}${out}`)
     return JSON.parse(out)
   }
 

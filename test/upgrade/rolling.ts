@@ -75,6 +75,7 @@ class RollingUpgrade {
     for (const group of groups) oldest.push(await writeSamples(await group.site(), release.level))
     for (const build of [THIS_BUILD, release, THIS_BUILD]) await this.#roll(build)
 
+    await this.#awaitUpgradable()
     await this.#keeper.cli.json('cluster', 'upgrade', '--yes')
     await this.#expectLevel(THIS_BUILD.level)
     await this.#refuseRollback()
@@ -99,8 +100,11 @@ class RollingUpgrade {
       await group.settled()
       await this.#progress()
       await this.#expectLevel(this.#release.level)
-      const { exitCode, out } = await group.cli.run('cluster', 'upgrade', '--dry-run')
-      assert.equal(exitCode, this.#upgraded.size === members.length ? 0 : 1, out)
+      if (this.#upgraded.size === members.length) await this.#awaitUpgradable()
+      else {
+        const { exitCode, out } = await group.cli.run('cluster', 'upgrade', '--dry-run')
+        assert.equal(exitCode, 1, out)
+      }
       if (broker !== group.brokers.at(-1)) continue
       await this.#promote(group, broker)
       await this.#unread.get(group)?.(await group.site())
@@ -109,6 +113,11 @@ class RollingUpgrade {
     for (const group of this.#groups) await this.#promote(group, group.broker(0))
     await this.#keeper.nameServer.restart({ main: build.main })
     await this.#expectLevel(this.#release.level)
+  }
+
+  /** A restarted NameServer can know the followers of a group before its leader, and the upgrade is refused until then. */
+  async #awaitUpgradable(): Promise<void> {
+    await eventually(() => this.#keeper.cli.json('cluster', 'upgrade', '--dry-run'), { everyMs: 200 })
   }
 
   /** After `cluster upgrade`, the release must neither open a member's store, nor copy the group into a new one. */
