@@ -7,6 +7,7 @@ import { measureBacklog, measureMillion } from './amqp/large-states.ts'
 import { measureLeaderKills } from './amqp/leader-kills.ts'
 import { measureMessages } from './amqp/messages.ts'
 import { runParts } from './parts/bench.ts'
+import { ON_NODE_20 } from './peer/server-name.ts'
 
 const PARTS = {
   messages: measureMessages,
@@ -17,4 +18,8 @@ const PARTS = {
   leader: measureLeaderKills,
 } as const
 
-await runParts({ name: 'amqp', parts: PARTS, peers: { rabbitmq: `RabbitMQ ${RABBITMQ_VERSION}` } })
+await runParts({
+  name: 'amqp',
+  parts: PARTS,
+  peers: { ...ON_NODE_20, rabbitmq: `RabbitMQ ${RABBITMQ_VERSION}` },
+})

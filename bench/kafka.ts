@@ -18,14 +18,15 @@ import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { pause } from './peer/interruption.ts'
 import { serverOptions } from './peer/server-choice.ts'
+import { ON_NODE_20 } from './peer/server-name.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { ternmqPlan, withGrpcPort, withKafkaPort } from './peer/ternmq.ts'
 
-const PARTS = ['ternmq', 'kafka']
+const PARTS = ['ternmq', 'kafka', ...Object.keys(ON_NODE_20)]
 const START_MS_MAX = 120_000
 
 const help = `npm run bench -- kafka [options]
-  --parts a,b            ternmq, kafka (default: both)
+  --parts a,b            ternmq, kafka (default: these two), ternmq-node20
   --shapes REGEX         only the loads of bench/kafka/shapes.ts with such a name
   --runs 3               starts of each server, alternating
   --secs 6 --warm 45     window of each load, and the first warm-ups, seconds
@@ -39,7 +40,7 @@ const help = `npm run bench -- kafka [options]
 
 const { values: options } = parseArgs({
   options: {
-    parts: { type: 'string', default: PARTS.join(',') },
+    parts: { type: 'string', default: 'ternmq,kafka' },
     shapes: { type: 'string', default: '' },
     runs: { type: 'string' },
     secs: { type: 'string' },
@@ -75,7 +76,10 @@ async function measure(): Promise<string> {
   const file = beginResults('kafka')
   for (let run = 1; run <= runs; run++) {
     for (const name of run % 2 === 1 ? parts : parts.toReversed()) {
-      const result = await measureServer(run, name === 'kafka' ? realKafka : ternmq)
+      const result = await measureServer(
+        run,
+        name === 'kafka' ? realKafka : (isSecure) => ternmq(name, isSecure),
+      )
       appendRecord(file, result)
       const { cpuUsPerMessage, messagesPerS } = result.full
       logProgress(
@@ -97,9 +101,9 @@ async function realKafka(isSecure: boolean): Promise<Server> {
   return { ...server, about, port: server.commands[0]?.port ?? 0 }
 }
 
-async function ternmq(isSecure: boolean): Promise<Server> {
+async function ternmq(label: string, isSecure: boolean): Promise<Server> {
   const { broker: port, http: grpcPort } = await freePorts()
-  const plain = await ternmqPlan({ ...place, ternmqCommand: options['ternmq-command'] })
+  const plain = await ternmqPlan({ ...place, label, ternmqCommand: options['ternmq-command'] })
   const settings = { kafkaNumPartitions: KAFKA_PARTITIONS, ...(isSecure && SECURE_TERNMQ) }
   const plan = withKafkaPort(withGrpcPort(plain, grpcPort), port, settings)
   return { ...plan, port, isJvm: false, open: (body) => KafkaPublisher.open(port, body) }

@@ -12,7 +12,7 @@ const REST_MS = 8000
 const CONNECTIONS = 2000
 const BACKLOG = 500_000
 /** RabbitMQ would need minutes for 100,000. */
-const QUEUES = { ternmq: 100_000, rabbitmq: 10_000 } as const
+const QUEUES = { ternmq: 100_000, 'ternmq-node20': 100_000, rabbitmq: 10_000 } as const
 
 /** Loads a server. Returns the function that notes its growth after a rest. */
 type Step = (

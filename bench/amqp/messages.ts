@@ -5,8 +5,11 @@ import { type Load, runLoad } from './amqp-load.ts'
 import { type Label, type Server, type ServerOptions, STARTS } from './servers.ts'
 
 const WINDOW_S = 3
-/** V8 optimizes during the load. Erlang compiles when it loads the code. */
-const WARM_MESSAGES = { ternmq: 250_000, rabbitmq: 60_000 } as const
+/**
+ * The warm-up has several connections, like the windows, because V8 compiles much of its code again after the first
+ * ones have closed. Erlang compiles when it loads the code.
+ */
+const WARM_UP = { ternmq: { rounds: 6, count: 80_000 }, rabbitmq: { rounds: 2, count: 30_000 } } as const
 
 const CASES: Readonly<
   Record<string, { readonly load?: Partial<Load>; readonly server?: Partial<ServerOptions> }>
@@ -26,13 +29,16 @@ export async function measureMessages({
   storeParent,
 }: Bench<Label>): Promise<void> {
   const seconds = Math.max(1, scaled(WINDOW_S))
+  const warmUp = async (label: Label, server: Server, load: Load): Promise<void> => {
+    const { count, rounds } = WARM_UP[label === 'rabbitmq' ? label : 'ternmq']
+    for (let round = 0; round < rounds; round++) await runLoad(server, { ...load, count: scaled(count) })
+  }
   for (const [name, given] of Object.entries(CASES))
     await withServers(async (t) => {
       const load: Load = { load: 'flow', bodyBytes: 1024, inFlight: 200, ...given.load }
       const servers = new Map<Label, Server>()
       for (const label of labels) servers.set(label, await STARTS[label](t, { storeParent, ...given.server }))
-      for (const [label, server] of servers)
-        await runLoad(server, { ...load, count: scaled(WARM_MESSAGES[label]) })
+      for (const [label, server] of servers) await warmUp(label, server, load)
       for (let run = 0; run < runs; run++)
         for (const [label, server] of servers) {
           const { clientCpuUs, cpuUs, perS } = await runLoad(server, { ...load, seconds })

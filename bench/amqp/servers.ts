@@ -8,6 +8,7 @@ import type { ServerProcess } from '../../test/harness/server-process.ts'
 import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { writeProperties } from '../peer/properties.ts'
 import { ADMIN, certificatePath, TERNMQ_CERTIFICATE, USER_SETTINGS } from '../peer/security.ts'
+import { nodeFor } from '../peer/server-name.ts'
 
 export interface Server {
   readonly url: string
@@ -25,7 +26,12 @@ export interface ServerOptions extends BrokerOptions {
   readonly isSecure?: boolean
 }
 
-export const STARTS = { ternmq: startTernmq, rabbitmq: startRabbitmq } as const
+export const STARTS = {
+  ternmq: startTernmq,
+  'ternmq-node20': (t: TestEnd, options: ServerOptions) =>
+    startTernmq(t, { ...options, node: nodeFor('ternmq-node20').path }),
+  rabbitmq: startRabbitmq,
+} as const
 
 export type Label = keyof typeof STARTS
 

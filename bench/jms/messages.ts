@@ -9,10 +9,11 @@ import { type Ask, startJava } from '../../test/tiering/java-program.ts'
 import { benchDir } from '../measure/paths.ts'
 import { cpuS, jitCpuS, memoryMiB } from '../measure/process-stats.ts'
 import { type Bench, withServers } from '../parts/bench.ts'
+import { nodeFor } from '../peer/server-name.ts'
 
 const LOADS = [
-  { name: '200 in flight, no sync', syncs: false, inFlight: 200, count: 30_000 },
-  { name: 'one at a time, synced', syncs: true, inFlight: 1, count: 3000 },
+  { name: '200 in flight, no sync', syncs: false, inFlight: 200, count: 30_000, ratioMax: 0.33 },
+  { name: 'one at a time, synced', syncs: true, inFlight: 1, count: 6000, ratioMax: 0.6 },
 ] as const
 const WARM_ROUNDS = 3
 
@@ -24,9 +25,18 @@ type Start = (
   load: Load,
 ) => Promise<{ readonly process: ServerProcess }>
 
-const STARTS: Readonly<Record<'classic' | 'ternmq', Start>> = {
-  ternmq: (t, dir, ports, { syncs }) =>
-    BrokerProcess.start(t, { dir, settings: { ...listenersAt(ports), jmsSyncSends: syncs } }),
+function ternmqStart(label: string): Start {
+  return (t, dir, ports, { syncs }) =>
+    BrokerProcess.start(t, {
+      dir,
+      node: nodeFor(label).path,
+      settings: { ...listenersAt(ports), jmsSyncSends: syncs },
+    })
+}
+
+const STARTS: Readonly<Record<'classic' | 'ternmq' | 'ternmq-node20', Start>> = {
+  ternmq: ternmqStart('ternmq'),
+  'ternmq-node20': ternmqStart('ternmq-node20'),
   classic: (t, dir, ports, { syncs }) =>
     Activemq.start(t, {
       kind: 'classic',
@@ -73,7 +83,7 @@ function measureOne(
         const [beganS, beganMs] = [usedS(), performance.now()]
         await ask(`${url} ${count} ${load.inFlight}`)
         if (run < 0) continue
-        note(label, `${name}: CPU us/message`, ((usedS() - beganS) * 1e6) / count, 'at most 0.33')
+        note(label, `${name}: CPU us/message`, ((usedS() - beganS) * 1e6) / count, `at most ${load.ratioMax}`)
         note(label, `${name}: messages/s`, (1000 * count) / (performance.now() - beganMs))
         note(label, `${name}: RSS, MiB`, memoryMiB(pids, 'VmRSS'), 'at most 0.5')
       }

@@ -3,6 +3,7 @@ import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
 import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { ON_NODE_20, ratioTitleOf } from '../peer/server-name.ts'
 import { PACED_PER_S, type ProducerFigures } from './producer-load.ts'
 import type { ShapeFigures } from './shape-load.ts'
 
@@ -75,28 +76,29 @@ export function kafkaReport(machines: readonly Machine[], results: readonly Serv
 }
 
 function comparison(results: readonly ServerResult[]): string[] {
-  const [own = [], others = []] = ['ternmq', 'kafka'].map((name) =>
-    results.filter(({ label }) => label === name),
+  const of = (name: string): ServerResult[] => results.filter(({ label }) => label === name)
+  const own = Object.entries({ ternmq: 'TernMQ', ...ON_NODE_20 }).filter(
+    ([label]) => label === 'ternmq' || of(label).length > 0,
   )
+  const [ours, peer] = [own.map(([label]) => of(label)), of('kafka')]
+  const head = [...own.map(([, title]) => title), 'Kafka', ...own.map(([label]) => ratioTitleOf(label))]
   const cell = (readings: readonly number[], digits: number): string =>
     formatSpread(spreadOf(readings), digits)
-  const rowOf = ({ digits, name, read }: Figure): string[] => {
-    // a ratio compares the two servers of one run
-    const ratios = own.flatMap((result, index) => (others[index] ? [read(result) / read(others[index])] : []))
-    return [name, cell(own.map(read), digits), cell(others.map(read), digits), cell(ratios, 2)]
-  }
-  const otherCpu = [own, others].map((each) =>
-    cell(
-      each.map(({ full }) => full.otherCpuS),
-      1,
-    ),
-  )
+  const valuesOf = ({ digits, name, read }: Figure): string[] => [
+    name,
+    ...[...ours, peer].map((runs) => cell(runs.map(read), digits)),
+  ]
+  // a ratio compares the two servers of one run
+  const ratiosOf = (runs: readonly ServerResult[], { read }: Figure): number[] =>
+    runs.flatMap((result, index) => (peer[index] ? [read(result) / read(peer[index])] : []))
+  const rowOf = (figure: Figure): string[] => [
+    ...valuesOf(figure),
+    ...ours.map((runs) => cell(ratiosOf(runs, figure), 2)),
+  ]
+  const otherCpu = valuesOf({ name: "others' CPU s", digits: 1, read: ({ full }) => full.otherCpuS })
   return [
-    table(['figure', 'TernMQ', 'Kafka', 'ratio'], [...FIGURES.map(rowOf), ["others' CPU s", ...otherCpu]]),
-    table(
-      ['per record', 'TernMQ', 'Kafka', 'ratio'],
-      (results[0]?.shapes ?? []).flatMap(figuresOf).map(rowOf),
-    ),
+    table(['figure', ...head], [...FIGURES.map(rowOf), otherCpu]),
+    table(['per record', ...head], (results[0]?.shapes ?? []).flatMap(figuresOf).map(rowOf)),
     [...new Set(results.map(({ about, label }) => `- ${label}: ${about}`))].join('\n'),
   ]
 }

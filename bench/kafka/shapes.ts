@@ -40,6 +40,7 @@ export const SHAPES: readonly Shape[] = [
   { ...PLAIN, name: '100 B', sizeBytes: 100 },
   { ...LZ4, name: 'lz4', livePerS: 5000 },
   { ...LZ4, name: 'lz4, no key index, 3 groups', hasKeyIndex: false, groups: 3, livePerS: 5000 },
+  { ...LZ4, name: 'zstd', codec: 'zstd' },
   { ...LZ4, name: 'zstd, no key index', codec: 'zstd', hasKeyIndex: false },
   { ...LZ4, name: 'lz4, 1,000 partitions', partitions: 1000, batchBytes: 16_384, livePerS: 500 },
   { ...LZ4, name: 'lz4, TLS and ACL', livePerS: 5000, isSecure: true },

@@ -8,22 +8,42 @@ import { memoryMiB } from '../measure/process-stats.ts'
 import { type Bench, rssMiB, withServers } from '../parts/bench.ts'
 import { pause } from '../peer/interruption.ts'
 import { runLoad, runSimulated } from './mqtt-load.ts'
-import { REST_MS, type Server, serverAt, startTernmq } from './servers.ts'
+import { type Label, REST_MS, type Server, STARTS, serverAt, startTernmq } from './servers.ts'
+
+/** Each run has new servers, which get their devices one at a time, and rest together. */
+export async function measureSecureDevices({
+  labels,
+  note,
+  runs,
+  scaled,
+  storeParent,
+}: Bench<Label>): Promise<void> {
+  const [name, count] = ['3,000 devices, user and TLS', scaled(3000)]
+  for (let run = 0; run < runs; run++)
+    await withServers(async (t) => {
+      const loaded: { label: Label; server: Server; idleMiB: number }[] = []
+      for (const label of labels.filter((each) => each !== 'aedes')) {
+        const server = await STARTS[label](t, { storeParent, isSecure: true })
+        loaded.push({ label, server, idleMiB: rssMiB(server) })
+        const { cpuUs } = await runLoad(t, server, { load: 'stay', qos: 1, count })
+        note(label, `${name}: CPU us per new device`, cpuUs)
+      }
+      await pause(scaled(REST_MS))
+      for (const { idleMiB, label, server } of loaded)
+        note(
+          label,
+          `${name}: RSS per device, KiB`,
+          ((rssMiB(server) - idleMiB) * 1024) / count,
+          'none; at most 30 KiB',
+        )
+    })
+}
 
 export async function measureDevices({ note, runs, scaled, storeParent }: Bench): Promise<void> {
   await withServers(async (t) => {
-    const secure = await startTernmq(t, { storeParent, isSecure: true })
-    const idleMiB = rssMiB(secure)
-    const { cpuUs } = await runLoad(t, secure, { load: 'stay', qos: 1, count: scaled(3000) })
     const server = await startTernmq(t, { storeParent })
     const devices = await runLoad(t, server, { load: 'stay', qos: 1, count: scaled(18_000) })
     await pause(scaled(REST_MS))
-    note('ternmq', '3,000 devices, user and TLS: CPU us per new device', cpuUs)
-    note(
-      'ternmq',
-      '3,000 devices, user and TLS: RSS per device, KiB',
-      ((rssMiB(secure) - idleMiB) * 1024) / scaled(3000),
-    )
     note('ternmq', '18,000 devices: CPU us per new device', devices.cpuUs)
     note('ternmq', '18,000 devices: RSS, MiB', rssMiB(server), 'at most 256')
     for (let run = 0; run < runs; run++) {

@@ -9,6 +9,7 @@ import { installMosquitto, Mosquitto, mosquittoTool } from '../../test/harness/m
 import { ServerProcess } from '../../test/harness/server-process.ts'
 import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { certificatePath } from '../peer/security.ts'
+import { nodeFor } from '../peer/server-name.ts'
 
 const USER = 'bench-device'
 const [cert, key] = [certificatePath('server.pem'), certificatePath('server.key')]
@@ -28,7 +29,13 @@ interface ServerOptions extends BrokerOptions {
   readonly isSecure?: boolean
 }
 
-export const STARTS = { ternmq: startTernmq, mosquitto: startMosquitto, aedes: startAedes } as const
+export const STARTS = {
+  ternmq: startTernmq,
+  'ternmq-node20': (t: TestEnd, options: ServerOptions) =>
+    startTernmq(t, { ...options, node: nodeFor('ternmq-node20').path }),
+  mosquitto: startMosquitto,
+  aedes: startAedes,
+} as const
 
 export type Label = keyof typeof STARTS
 

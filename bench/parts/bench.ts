@@ -10,6 +10,7 @@ import { measureAndReport, reportOptions } from '../measure/recorded-report.ts'
 import { appendRecord } from '../measure/records.ts'
 import { logProgress } from '../measure/report.ts'
 import { beginResults } from '../measure/result-file.ts'
+import { baseNameOf } from '../peer/server-name.ts'
 import { runProgram } from '../peer/server-processes.ts'
 import { type Figure, figuresReport } from './figures.ts'
 
@@ -30,7 +31,7 @@ export interface Bench<Label extends string = string> {
 /** A bench that consists of parts. It can have a Go program in the folder `NAME/load`. */
 interface Plan<Peer extends string> {
   readonly name: string
-  /** Their titles by their labels. */
+  /** Their titles by their labels. TernMQ on another Node.js runs only if `--servers` names it. */
   readonly peers: Readonly<Record<Peer, string>>
   readonly parts: Readonly<Record<string, (bench: Bench<NoInfer<Peer> | 'ternmq'>) => Promise<void>>>
 }
@@ -41,7 +42,8 @@ export async function runParts<Peer extends string>({ name, parts, peers }: Plan
   const { values: options } = parseArgs({
     options: {
       only: { type: 'string', default: Object.keys(parts).join() },
-      servers: { type: 'string', default: Object.keys(servers).join() },
+      servers: { type: 'string', default: usualOf(servers) },
+      section: { type: 'string', default: name },
       other: { type: 'string' },
       runs: { type: 'string' },
       quick: { type: 'boolean', default: false },
@@ -75,7 +77,7 @@ export async function runParts<Peer extends string>({ name, parts, peers }: Plan
   else
     await runProgram(async () => {
       await measureAndReport(options, {
-        section: name,
+        section: options.section,
         measure,
         isResult: (result): result is Figure => result.record === name,
         report: (machines, results) => figuresReport(peers, machines, results),
@@ -110,15 +112,22 @@ function buildLoad(name: string): void {
   })
 }
 
+function usualOf(servers: object): string {
+  return Object.keys(servers)
+    .filter((label) => label === baseNameOf(label))
+    .join()
+}
+
 function helpOf(name: string, parts: object, servers: object): string {
   const other = 'other' in servers ? '\n  --other DIR        a built checkout to compare with' : ''
   return `npm run bench -- ${name} [options]
   --only a,b         default: ${Object.keys(parts)}
-  --servers a,b      for the parts that compare (default: ${Object.keys(servers)})${other}
+  --servers a,b      for the parts that compare: ${Object.keys(servers)} (default: ${usualOf(servers)})${other}
   --runs 3           windows, fresh servers or restarts
   --quick            one run with a tenth of the sizes: a trial, not a measurement
   --store-dir DIR    folder on the disk to use (default: the folder for temporary files)
   --write FILE       writes the report between <!-- bench:${name} --> and <!-- /bench:${name} -->
+  --section NAME     another name for these markers
   --from FILE        reports earlier results without measuring (may be repeated)
 `
 }

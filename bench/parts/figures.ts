@@ -2,6 +2,7 @@ import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
 import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { isTernmq, ratioTitleOf } from '../peer/server-name.ts'
 
 /** One value of one figure. */
 export interface Figure extends Recorded {
@@ -20,24 +21,30 @@ export function figuresReport(
   machines: readonly Machine[],
   results: readonly Figure[],
 ): string {
+  const measured = Object.keys(peers).filter((label) => results.some((result) => result.label === label))
+  const own = ['ternmq', ...measured.filter(isTernmq)]
+  const others = Object.keys(peers).filter((label) => !isTernmq(label))
   const compared: string[][] = []
   const alone: string[][] = []
   for (const [figure, goal] of new Map(results.map((result) => [result.figure, result.goal]))) {
     const valuesOf = (label: string): number[] =>
       results.filter((result) => result.figure === figure && result.label === label).map(({ value }) => value)
-    const [ours, others] = [valuesOf('ternmq'), Object.keys(peers).map(valuesOf)]
-    const cells = others.flatMap((theirs) => [
-      cell(theirs),
-      cell(ours.map((value, run) => value / (theirs[run] ?? Number.NaN))),
-    ])
-    if (others.flat().length > 0) compared.push([figure, cell(ours), ...cells, goal])
-    else alone.push([figure, cell(ours), goal])
+    const ours = own.map(valuesOf)
+    const cells = others
+      .map(valuesOf)
+      .flatMap((theirs) => [
+        cell(theirs),
+        ...ours.map((values) => cell(values.map((value, run) => value / (theirs[run] ?? Number.NaN)))),
+      ])
+    if (others.flatMap(valuesOf).length > 0) compared.push([figure, ...ours.map(cell), ...cells, goal])
+    else alone.push([figure, ...ours.map(cell), goal])
   }
-  const titles = Object.values(peers).flatMap((title) => [title, 'ratio'])
+  const head = ['figure', ...own.map((label) => peers[label] ?? 'TernMQ')]
+  const titles = others.flatMap((label) => [peers[label] ?? label, ...own.map(ratioTitleOf)])
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
-    ...(compared.length > 0 ? [table(['figure', 'TernMQ', ...titles, 'goal for the ratio'], compared)] : []),
-    ...(alone.length > 0 ? [table(['figure', 'TernMQ', 'goal'], alone)] : []),
+    ...(compared.length > 0 ? [table([...head, ...titles, 'goal for the ratio'], compared)] : []),
+    ...(alone.length > 0 ? [table([...head, 'goal'], alone)] : []),
   ].join('\n\n')
 }
 

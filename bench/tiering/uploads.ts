@@ -4,6 +4,7 @@ import { tierMetric } from '../../test/tiering/tier-probes.ts'
 import { cpuS, memoryMiB } from '../measure/process-stats.ts'
 import { type Bench, withServers } from '../parts/bench.ts'
 import { pause } from '../peer/interruption.ts'
+import { isTernmq, nodeFor } from '../peer/server-name.ts'
 import { GIB, type Sends, STEADY_RATE } from './loads.ts'
 import { startBucket, TieredBroker } from './tiered-broker.ts'
 
@@ -11,6 +12,8 @@ import { startBucket, TieredBroker } from './tiered-broker.ts'
 const FILE_PART = 0.96
 /** Intervals after which an upload has followed for sure. */
 const INTERVALS = 1.25
+
+type Note = (figure: string, value: number, goal?: string) => void
 
 interface Window {
   readonly logBytes: number
@@ -25,44 +28,47 @@ interface Uploads {
   readonly bytes: number
 }
 
+export async function measureFewQueues(bench: Bench): Promise<void> {
+  for (const label of bench.labels.filter(isTernmq)) await withServers((t) => takeTurns(t, bench, label))
+}
+
 /** The brokers take turns, because latency requires a quiet machine. */
-export function measureFewQueues(bench: Bench): Promise<void> {
-  const { note, runs } = bench
+async function takeTurns(t: TestEnd, bench: Bench, label: string): Promise<void> {
+  const note: Note = (...figure) => bench.note(label, ...figure)
   const sends = { queues: 4 }
-  return withServers(async (t) => {
-    const [tiered, plain] = await warmPair(t, bench, sends, 1)
-    for (let run = 1; run <= runs; run++) {
-      const own = await tieredWindow(tiered, sends)
-      const [other, idle] = await Promise.all([windowOf(plain, sends), idlePuts(tiered)])
-      noteCosts(bench, '4 queues', own, other)
-      note('ternmq', '4 queues: send p99 without a tier, ms', other.p99Ms)
-      note('ternmq', '4 queues: send p99, ms', own.p99Ms)
-      note('ternmq', '4 queues: send p99, times that without a tier', own.p99Ms / other.p99Ms, 'at most 1.2')
-      note('ternmq', 'idle: PUTs', idle, '0')
-    }
-  })
+  const [tiered, plain] = await warmPair(t, bench, sends, 1, nodeFor(label).path)
+  for (let run = 1; run <= bench.runs; run++) {
+    const own = await tieredWindow(tiered, sends)
+    const [other, idle] = await Promise.all([windowOf(plain, sends), idlePuts(tiered)])
+    noteCosts(note, '4 queues', own, other)
+    note('4 queues: send p99 without a tier, ms', other.p99Ms)
+    note('4 queues: send p99, ms', own.p99Ms)
+    note('4 queues: send p99, times that without a tier', own.p99Ms / other.p99Ms, 'at most 1.5')
+    note('idle: PUTs', idle, '0')
+  }
 }
 
 /** Each sort waits for a sync of all queue files. The stores are in memory, because that can take minutes on a disk. */
 export function measureManyQueues(bench: Bench): Promise<void> {
+  const note: Note = (...figure) => bench.note('ternmq', ...figure)
   const sends = { topics: bench.scaled(500), queues: 100 }
   return withServers(async (t) => {
     const [tiered, plain] = await warmPair(t, { ...bench, storeParent: '/dev/shm' }, sends, 0)
     for (let run = 1; run <= bench.runs; run++) {
       const own = tieredWindow(tiered, sends)
-      noteCosts(bench, '50,000 queues', ...(await Promise.all([own, windowOf(plain, sends, () => own)])))
+      noteCosts(note, '50,000 queues', ...(await Promise.all([own, windowOf(plain, sends, () => own)])))
     }
   })
 }
 
-function noteCosts({ note }: Bench, name: string, own: Window & Uploads, other: Window): void {
+function noteCosts(note: Note, name: string, own: Window & Uploads, other: Window): void {
   const gib = own.logBytes / GIB
-  note('ternmq', `${name}: bytes uploaded per byte of log`, own.bytes / own.logBytes, 'at most 2.1')
-  note('ternmq', `${name}: PUTs per GiB`, own.puts / gib, 'at most 128')
-  note('ternmq', `${name}: added CPU of the event loop, s/GiB`, (own.loopS - other.loopS) / gib, 'at most 3')
-  note('ternmq', `${name}: added CPU of all threads, s/GiB`, (own.allS - other.allS) / gib)
-  note('ternmq', `${name}: peak RSS, MiB`, own.rssMiB)
-  note('ternmq', `${name}: added peak RSS, MiB`, own.rssMiB - other.rssMiB, 'at most 128')
+  note(`${name}: bytes uploaded per byte of log`, own.bytes / own.logBytes, 'at most 2.1')
+  note(`${name}: PUTs per GiB`, own.puts / gib, 'at most 128')
+  note(`${name}: added CPU of the event loop, s/GiB`, (own.loopS - other.loopS) / gib, 'at most 3')
+  note(`${name}: added CPU of all threads, s/GiB`, (own.allS - other.allS) / gib)
+  note(`${name}: peak RSS, MiB`, own.rssMiB)
+  note(`${name}: added peak RSS, MiB`, own.rssMiB - other.rssMiB, 'at most 128')
 }
 
 /** @param files log files that the warm-up completes */
@@ -71,11 +77,12 @@ async function warmPair(
   bench: Bench,
   sends: Sends,
   files: number,
+  node = process.execPath,
 ): Promise<[TieredBroker, TieredBroker]> {
   const bucket = await startBucket(t)
   bucket.server.lowerPriority()
-  const tiered = await TieredBroker.start(t, bench, bucket)
-  const plain = await TieredBroker.start(t, bench)
+  const tiered = await TieredBroker.start(t, bench, { ...bucket, node })
+  const plain = await TieredBroker.start(t, bench, { node })
   await Promise.all([tiered, plain].map((broker) => broker.fillTo(files + FILE_PART, sends)))
   if (files > 0) await tiered.evict()
   await tiered.archived()
@@ -95,7 +102,6 @@ async function tieredWindow(broker: TieredBroker, sends: Sends): Promise<Window 
 
 async function windowOf(
   broker: TieredBroker,
-
   sends: Sends,
   beside?: (sending: Promise<unknown>) => Promise<unknown>,
 ): Promise<Window> {

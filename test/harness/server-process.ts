@@ -26,6 +26,8 @@ export interface ProcessOptions {
   readonly main?: string
   /** Command that runs Node.js, such as `ip netns exec NAME`. Signals go to its process. */
   readonly prefix?: readonly string[] | undefined
+  /** Path of Node.js. Default: that of this process. */
+  readonly node?: string
   readonly nodeArgs?: readonly string[]
   /** Runs this command instead of Node.js with `main`, such as another broker to compare with. */
   readonly argv?: readonly string[]
@@ -68,7 +70,7 @@ export class ServerProcess {
     const env = { PATH: process.env.PATH, TERNMQ_RUN_DIR: runDir, ...environment }
     const [program = '', ...rest] = [
       ...prefix,
-      ...(options.argv ?? [process.execPath, ...nodeArgs, main]),
+      ...(options.argv ?? [options.node ?? process.execPath, ...nodeArgs, main]),
       ...args,
     ]
     const output = logPath === undefined ? 'pipe' : this.#openLog(logPath)
