@@ -189,7 +189,7 @@ export class HeldLock implements DiskLock {
       const text = await this.#env.read(this.#path)
       if (!this.#isHeld) return
       this.#checkOwner(text)
-      if (this.#heartbeatCount % LOG_CHECK_HEARTBEATS === 0) this.#checkLogUsers()
+      if (this.#heartbeatCount % LOG_CHECK_HEARTBEATS === 0) await this.#checkLogUsers()
       this.#markVerified(monoMs, nowMs)
       this.#isHeartbeatFailing = false
     } catch (error) {
@@ -257,10 +257,10 @@ export class HeldLock implements DiskLock {
    * because its own lock is in its store directory. The lock is kept, as the rest of the store is
    * not in use.
    */
-  #checkLogUsers(): void {
-    if (this.#isLost || this.#isRefusingWrites) return
+  async #checkLogUsers(): Promise<void> {
     for (const { dir } of this.#logs) {
-      const user = this.#env.commitLogUser(dir)
+      const user = await this.#env.commitLogUser(dir)
+      if (!this.#isHeld || this.#isLost || this.#isRefusingWrites) return
       if (user === undefined) continue
       this.#isRefusingWrites = true
       this.onLost?.(`the commit log folder ${dir} was taken by ${user}; this process stops writing`)

@@ -71,7 +71,7 @@ export interface LockEnvironment {
    * Describes another process that has files of this commit log mapped into memory, as a running
    * RocketMQ broker does. Undefined if there is none.
    */
-  commitLogUser(logDir: string): string | undefined
+  commitLogUser(logDir: string): Promise<string | undefined>
   monoMs(): number
   nowMs(): number
   pause(ms: number): Promise<void>

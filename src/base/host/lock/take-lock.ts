@@ -114,7 +114,7 @@ class OwnerSearch {
     const kernelOwner = world.kernelLockOwner(path)
     if (kernelOwner !== undefined) throw lockedError(path, kernelOwner)
     for (const { dir } of this.#logs) {
-      const user = world.commitLogUser(dir)
+      const user = await world.commitLogUser(dir)
       if (user !== undefined) throw new LogLockedError(`the commit log folder ${dir} is in use by ${user}`)
     }
     // The lock was released, or there was no lock file.

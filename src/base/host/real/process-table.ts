@@ -72,8 +72,11 @@ export function fcntlOwnerIn(
 }
 
 /** Returns all processes that hold an `fcntl` lock on any file, as every running RocketMQ broker does. */
-export function fcntlOwners(): number[] {
-  return [...new Set(fcntlLocksIn(readProc('/proc/locks')).map(({ pid }) => pid))]
+export async function fcntlOwners(): Promise<number[]> {
+  if (!HAS_PROC) return []
+  // The kernel takes several milliseconds to begin this list.
+  const locks = await fs.promises.readFile('/proc/locks', 'utf8').catch(emptyIfHidden)
+  return [...new Set(fcntlLocksIn(locks).map(({ pid }) => pid))]
 }
 
 function fcntlLocksIn(locks: string): { readonly pid: number; readonly place: string }[] {
@@ -110,8 +113,7 @@ function pidNamespace(): string {
   try {
     return fs.readlinkSync('/proc/self/ns/pid')
   } catch (error) {
-    if (isHidden(error)) return ''
-    throw error
+    return emptyIfHidden(error)
   }
 }
 
@@ -129,9 +131,13 @@ export function readProc(path: string): string {
   try {
     return fs.readFileSync(path, 'utf8')
   } catch (error) {
-    if (isHidden(error)) return ''
-    throw error
+    return emptyIfHidden(error)
   }
+}
+
+function emptyIfHidden(error: unknown): string {
+  if (isHidden(error)) return ''
+  throw error
 }
 
 /** Whether the error means that the kernel does not provide this information. */

@@ -133,9 +133,9 @@ export class RealLockEnvironment implements LockEnvironment {
     return pid === undefined ? undefined : `process ${pid} (${programOf(pid)}), probably a RocketMQ broker`
   }
 
-  commitLogUser(logDir: string): string | undefined {
+  async commitLogUser(logDir: string): Promise<string | undefined> {
     const files = logFilesIn(logDir)
-    const pid = files.length > 0 ? mappingProcess(fcntlOwners(), files) : undefined
+    const pid = files.length > 0 ? mappingProcess(await fcntlOwners(), files) : undefined
     return pid === undefined ? undefined : `process ${pid} (${programOf(pid)}), probably a RocketMQ broker`
   }
 

@@ -137,7 +137,7 @@ export class SimulatedLockEnvironment implements LockEnvironment {
     return undefined
   }
 
-  commitLogUser(logDir: string): string | undefined {
+  async commitLogUser(logDir: string): Promise<string | undefined> {
     const user = this.#open.logs.get(logDir)
     return user?.machine === this.#process.machine ? `process ${user.pid}` : undefined
   }
