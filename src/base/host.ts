@@ -186,8 +186,11 @@ export interface Disk {
   rmdirSync(path: string): void
   /** Makes files created, renamed and deleted in this directory durable. */
   syncDirSync(path: string): void
-  /** Like `syncDirSync`, without blocking the event loop: it can take more than 100 ms on a busy disk. */
-  syncDir(path: string): Promise<void>
+  /**
+   * Like `syncDirSync`, without blocking the event loop: it can take more than 100 ms on a busy disk.
+   * @param isUrgent as for `File.datasync`
+   */
+  syncDir(path: string, isUrgent?: boolean): Promise<void>
   space(path: string): DiskSpace
   /**
    * Amount of data read from the device for this thread so far, in a unit of the system. Shows

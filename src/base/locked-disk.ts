@@ -167,8 +167,8 @@ export class LockedDisk implements Disk {
     this.#check(true)
   }
 
-  async syncDir(path: string): Promise<void> {
-    await this.#disk.syncDir(path)
+  async syncDir(path: string, isUrgent?: boolean): Promise<void> {
+    await this.#disk.syncDir(path, isUrgent)
     this.#check(true)
   }
 

@@ -378,7 +378,7 @@ export class CommitLog {
     try {
       for (const start of this.#filesBetween(this.durableEnd, writtenEnd))
         if (start < this.#cutEnd) await this.files.datasync(start, true)
-      this.files.syncNames()
+      if (this.files.hasNewNames) await this.files.syncNamesAsync(true)
     } catch (error) {
       this.hasFailedSync = true
       throw error
@@ -471,7 +471,12 @@ export class CommitLog {
   }
 
   #filesBetween(from: number, end: number): number[] {
-    return this.files.starts.filter((start) => start < end && start + this.files.fileBytes > from)
+    const { endOffset, fileBytes, firstOffset } = this.files
+    const starts: number[] = []
+    const last = Math.min(end, endOffset)
+    for (let start = Math.max(this.files.startOf(from), firstOffset); start < last; start += fileBytes)
+      starts.push(start)
+    return starts
   }
 
   /** The unwritten bytes, grouped by file. */

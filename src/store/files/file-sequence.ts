@@ -47,8 +47,9 @@ export class FileSequence {
   /** Start offset of the most recently used file, whose path is cached because it is usually needed again. */
   #usedStart = -1
   #usedPath = ''
-  /** Whether files were created or deleted since `syncNames`. */
-  #hasNewNames = false
+  /** Number of times that files were created or deleted, and how many of these changes are durable. */
+  #nameChanges = 0
+  #syncedNameChanges = 0
   /** Whether syncing the folder has failed. A later sync would then not make the new file names durable. */
   #hasFailedDirSync = false
 
@@ -105,12 +106,12 @@ export class FileSequence {
       this.#ensureFullSize(start, mayBeShort || holes.has(start))
     }
     // The previous process may have been killed after creating a file and before syncing its name.
-    if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#hasNewNames = true
+    if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#nameChanges++
   }
 
   /** Lets the next `syncNames` sync the folders if a file begins at or after this offset. */
   markNamesUnsyncedFrom(offset: number): void {
-    if ((this.#starts.at(-1) ?? -1) >= offset) this.#hasNewNames = true
+    if ((this.#starts.at(-1) ?? -1) >= offset) this.#nameChanges++
   }
 
   #fillGap(start: number, repairsFrom: number, holes: HoleRule): void {
@@ -189,12 +190,15 @@ export class FileSequence {
 
   /** Returns the open file that contains this offset. It is valid until the handle pool is used again. */
   fileAt(offset: number, use?: HandleUse): File {
-    const start = this.startOf(offset)
+    return this.#handles.use(this.#cachedPathOf(this.startOf(offset)), use)
+  }
+
+  #cachedPathOf(start: number): string {
     if (start !== this.#usedStart) {
       this.#usedStart = start
       this.#usedPath = this.pathOf(start)
     }
-    return this.#handles.use(this.#usedPath, use)
+    return this.#usedPath
   }
 
   /** Creates the file that begins at `start`: after the last one, or at any multiple of the file size when empty. */
@@ -206,7 +210,7 @@ export class FileSequence {
     // Copy the array to keep it at its exact length. Most queues have one file, and `push` would reserve room for 17
     // elements.
     this.#starts = [...this.#starts, start]
-    this.#hasNewNames = true
+    this.#nameChanges++
     return file
   }
 
@@ -237,36 +241,37 @@ export class FileSequence {
    */
   syncNames(): void {
     this.#throwIfDirSyncFailed()
-    if (!this.#hasNewNames) return
+    if (!this.hasNewNames) return
     try {
       for (const dir of this.#dirs) this.#disk.syncDirSync(dir)
     } catch (error) {
       this.#hasFailedDirSync = !isOutOfFiles(error)
       throw error
     }
-    this.#hasNewNames = false
+    this.#syncedNameChanges = this.#nameChanges
   }
 
   /** Whether created or deleted names are not yet durable. */
   get hasNewNames(): boolean {
-    return this.#hasNewNames || this.#hasFailedDirSync
+    return this.#syncedNameChanges < this.#nameChanges || this.#hasFailedDirSync
   }
 
-  /** Like `syncNames`, but asynchronous. Calls must not overlap. */
-  async syncNamesAsync(): Promise<void> {
+  /** Like `syncNames`, but asynchronous. Names that change meanwhile are left to the next call. */
+  async syncNamesAsync(isUrgent = false): Promise<void> {
     this.#throwIfDirSyncFailed()
-    if (!this.#hasNewNames) return
-    // Clear the flag first, so that names added during the sync are left to the next call.
-    this.#hasNewNames = false
+    if (!this.hasNewNames) return
+    const changes = this.#nameChanges
     try {
-      for (const dir of this.#dirs) await this.#disk.syncDir(dir)
+      for (const dir of this.#dirs) await this.#disk.syncDir(dir, isUrgent)
     } catch (error) {
       // The folder was deleted in the meantime, so there is nothing to sync.
       if (errnoOf(error) === 'ENOENT' && this.isEmpty) return
-      if (isOutOfFiles(error)) this.#hasNewNames = true
-      else this.#hasFailedDirSync = true
+      this.#hasFailedDirSync ||= !isOutOfFiles(error)
       throw error
     }
+    // Another sync may have received the error for these names.
+    this.#throwIfDirSyncFailed()
+    this.#syncedNameChanges = Math.max(this.#syncedNameChanges, changes)
   }
 
   #throwIfDirSyncFailed(): void {
@@ -292,19 +297,19 @@ export class FileSequence {
       }
     }
     this.#onFileDeleted(start)
-    this.syncNames()
+    await this.syncNamesAsync()
   }
 
   /** Replaces the first file with the file at `path`. Reads that are under way still get the old content. */
   replaceFirst(path: string): void {
     this.#handles.close(this.pathOf(this.firstOffset))
     this.#disk.renameSync(path, this.pathOf(this.firstOffset))
-    this.#hasNewNames = true
+    this.#nameChanges++
   }
 
   /** Drops cached paths: a new file with the same start may be created in another folder. */
   #onFileDeleted(start: number): void {
-    this.#hasNewNames = true
+    this.#nameChanges++
     this.#folders?.forget(start)
     if (start === this.#usedStart) this.#usedStart = -1
   }
@@ -400,7 +405,7 @@ export class FileSequence {
 
   /** Writes asynchronously to the file that begins at `start`, and returns the number of bytes written. */
   async write(start: number, buffers: readonly Buffer[], position: number): Promise<number> {
-    const pin = this.#handles.pin(this.pathOf(start))
+    const pin = this.#handles.pin(this.#cachedPathOf(start))
     try {
       return await pin.file.write(buffers, position)
     } finally {
@@ -472,7 +477,7 @@ export class FileSequence {
    * again: they are written again from another source, after cutting the file (`wipeAfter`).
    */
   async datasync(start: number, isUrgent = false): Promise<void> {
-    const pin = this.#handles.pin(this.pathOf(start))
+    const pin = this.#handles.pin(this.#cachedPathOf(start))
     try {
       await pin.file.datasync(isUrgent)
     } catch (error) {
@@ -502,7 +507,7 @@ export class FileSequence {
   /** Clears the list of files without deleting them, because their folder is deleted. */
   forget(): void {
     this.#starts = []
-    this.#hasNewNames = false
+    this.#syncedNameChanges = this.#nameChanges
   }
 }
 

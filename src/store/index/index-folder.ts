@@ -20,6 +20,7 @@ export class IndexFolder {
   isNarrow = false
   /** Whether files were created since the last `sync`, by this process or by one that was killed. */
   hasNewNames = false
+  #createdCount = 0
   readonly #parts: IndexFolderParts
   #shape: IndexShape
   #retiredName = ''
@@ -80,6 +81,7 @@ export class IndexFolder {
     const file = IndexFile.create(this.#parts.disk, this.#pathOf(this.#nameAfter(newest)), shape, newest)
     file.checksums = this.#parts.checksums
     this.hasNewNames = true
+    this.#createdCount++
     return file
   }
 
@@ -113,6 +115,12 @@ export class IndexFolder {
   sync(): void {
     this.#parts.disk.syncDirSync(this.#parts.dir)
     this.hasNewNames = false
+  }
+
+  async syncAsync(): Promise<void> {
+    const count = this.#createdCount
+    await this.#parts.disk.syncDir(this.#parts.dir)
+    if (count === this.#createdCount) this.hasNewNames = false
   }
 
   /** Current local time as yyyyMMddHHmmssSSS, or the last name plus one if the clock was set back. */

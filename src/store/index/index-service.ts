@@ -231,7 +231,7 @@ export class IndexService {
     this.#isFlushing = true
     try {
       for (const file of this.#files.filter(({ isDirty }) => isDirty)) await this.#flushFile(file)
-      this.#syncNames()
+      if (this.#hasNewNames) await this.#folder.syncAsync()
       if (this.failure === undefined) this.#position = position
     } catch (error) {
       this.#fail(error)
@@ -246,7 +246,7 @@ export class IndexService {
     if (this.failure !== undefined) return
     try {
       for (const file of this.#files) if (file.isDirty) file.flushSync()
-      this.#syncNames()
+      if (this.#hasNewNames) this.#folder.sync()
       this.#position = this.#positionAt(logEnd)
     } catch (error) {
       this.#fail(error)
@@ -433,8 +433,8 @@ export class IndexService {
     oldest.release()
   }
 
-  #syncNames(): void {
-    if (this.#folder.hasNewNames && this.#files.length > 0) this.#folder.sync()
+  get #hasNewNames(): boolean {
+    return this.#folder.hasNewNames && this.#files.length > 0
   }
 
   #positionAt(logEnd: number, newest = this.#files.at(-1)): IndexPosition {

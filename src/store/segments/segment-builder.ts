@@ -25,6 +25,9 @@ import { sortedSet } from './sliced-sort.ts'
 const FENCE_COUNT = 64
 const WRITE_BYTES = 1024 * 1024
 
+/** A file is synced in parts of this size, because the syncs of the log wait while the disk stores one. */
+const SYNC_BYTES = 8 * 1024 * 1024
+
 /** Maximum blocks and lookup values per segment file. They limit the memory for its tables. */
 const FILE_BLOCKS_MAX = BLOCKS_MAX / 4
 const FILE_LOOKUPS_MAX = 1_000_000
@@ -61,6 +64,7 @@ export class SegmentBuilder {
   /** Buffer for the file's bytes after `#writtenBytes`. */
   #writeBuffer = Buffer.alloc(0)
   #writtenBytes = 0
+  #syncedBytes = 0
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -145,6 +149,9 @@ export class SegmentBuilder {
     this.crc = bulkCrc(content, 0, content.length, this.crc) >>> 0
     await writeFully(this.file, content, this.#writtenBytes)
     this.#writtenBytes = this.bytes
+    if (this.bytes - this.#syncedBytes < SYNC_BYTES) return
+    this.#syncedBytes = this.bytes
+    await this.file.datasync()
   }
 
   /** Writes the tables and the directory, and syncs the content. */

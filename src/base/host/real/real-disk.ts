@@ -47,7 +47,7 @@ export class RealDisk implements Disk {
   }
 
   openSync(path: string, mode: OpenMode): File {
-    return new RealFile(fs.openSync(path, OPEN_FLAGS[mode]), path)
+    return new RealFile(fs.openSync(path, OPEN_FLAGS[mode]), path, mode)
   }
 
   mkdirSync(path: string): void {
@@ -147,8 +147,8 @@ export class RealDisk implements Disk {
     }
   }
 
-  syncDir(path: string): Promise<void> {
-    return backgroundSyncs.run(() => this.#syncDir(path))
+  syncDir(path: string, isUrgent = false): Promise<void> {
+    return isUrgent ? this.#syncDir(path) : backgroundSyncs.run(() => this.#syncDir(path))
   }
 
   async #syncDir(path: string): Promise<void> {
@@ -196,11 +196,13 @@ export class RealDisk implements Disk {
 class RealFile implements File {
   readonly #handle: number
   readonly #path: string
+  readonly #mode: OpenMode
   #open = true
   #callsUnderWay = 0
 
-  constructor(handle: number, path: string) {
+  constructor(handle: number, path: string, mode: OpenMode) {
     this.#handle = handle
+    this.#mode = mode
     this.#path = path
   }
 
@@ -307,7 +309,13 @@ class RealFile implements File {
   closeSync(): void {
     this.#check('close')
     this.#open = false
-    if (this.#callsUnderWay === 0) fs.closeSync(this.#handle)
+    if (this.#callsUnderWay === 0) this.#closeHandle()
+  }
+
+  /** The last reader of a deleted file frees its blocks, and may have to wait for the disk. The thread pool does that. */
+  #closeHandle(): void {
+    if (this.#mode === 'read' && fs.fstatSync(this.#handle).nlink === 0) fs.close(this.#handle)
+    else fs.closeSync(this.#handle)
   }
 
   #call<Result = void>(
@@ -319,7 +327,7 @@ class RealFile implements File {
       this.#callsUnderWay++
       begin((error, result) => {
         this.#callsUnderWay--
-        if (!this.#open && this.#callsUnderWay === 0) fs.closeSync(this.#handle)
+        if (!this.#open && this.#callsUnderWay === 0) this.#closeHandle()
         if (error) reject(withPathInError(error, this.#path))
         else resolve(result)
       })

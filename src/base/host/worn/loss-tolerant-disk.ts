@@ -95,8 +95,8 @@ export class LossTolerantDisk implements Disk {
     this.#disk.syncDirSync(path)
   }
 
-  syncDir(path: string): Promise<void> {
-    return this.#disk.syncDir(path)
+  syncDir(path: string, isUrgent?: boolean): Promise<void> {
+    return this.#disk.syncDir(path, isUrgent)
   }
 
   space(path: string): DiskSpace {

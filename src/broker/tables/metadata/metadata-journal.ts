@@ -394,6 +394,8 @@ export class MetadataJournal {
     for (let attempt = 0; attempt < SYNC_ATTEMPTS && this.#unsynced.length > 0; attempt++) {
       try {
         this.#completeJournal().datasyncSync()
+        if (!this.#isDirEntrySynced) this.#disk.syncDirSync(this.#dir)
+        this.#isDirEntrySynced = true
         this.#unsynced = []
       } catch (error) {
         this.#syncFailed(error)
@@ -413,7 +415,10 @@ export class MetadataJournal {
         file = this.#completeJournal()
         const count = this.#unsynced.length
         await file.datasync()
-        if (file === this.#file) this.#unsynced.splice(0, count)
+        if (!this.#isDirEntrySynced) await this.#disk.syncDir(this.#dir, true)
+        if (file !== this.#file) continue
+        this.#isDirEntrySynced = true
+        this.#unsynced.splice(0, count)
       } catch (error) {
         // Ignore the error if a newer journal has begun, because it contains these lines too.
         if (file && file !== this.#file) continue
@@ -430,14 +435,12 @@ export class MetadataJournal {
   }
 
   /**
-   * Returns a journal that contains all urgent changes and whose name is synced to disk.
+   * Returns a journal that contains all urgent changes.
    * @throws the disk's error
    */
   #completeJournal(): File {
     this.flush()
     if (this.#isInDoubt || !this.#file) this.begin()
-    if (!this.#isDirEntrySynced) this.#disk.syncDirSync(this.#dir)
-    this.#isDirEntrySynced = true
     return this.#file as File
   }
 
