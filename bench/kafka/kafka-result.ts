@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
-import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { formatSpread, ratiosOf, spreadOf } from '../measure/spread.ts'
 import { ON_NODE_20, ratioTitleOf } from '../peer/server-name.ts'
 import { PACED_PER_S, type ProducerFigures } from './producer-load.ts'
 import type { ShapeFigures } from './shape-load.ts'
@@ -88,12 +88,9 @@ function comparison(results: readonly ServerResult[]): string[] {
     name,
     ...[...ours, peer].map((runs) => cell(runs.map(read), digits)),
   ]
-  // a ratio compares the two servers of one run
-  const ratiosOf = (runs: readonly ServerResult[], { read }: Figure): number[] =>
-    runs.flatMap((result, index) => (peer[index] ? [read(result) / read(peer[index])] : []))
   const rowOf = (figure: Figure): string[] => [
     ...valuesOf(figure),
-    ...ours.map((runs) => cell(ratiosOf(runs, figure), 2)),
+    ...ours.map((runs) => cell(ratiosOf(runs.map(figure.read), peer.map(figure.read)), 2)),
   ]
   const otherCpu = valuesOf({ name: "others' CPU s", digits: 1, read: ({ full }) => full.otherCpuS })
   return [

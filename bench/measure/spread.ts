@@ -31,3 +31,8 @@ export function formatSpread(spread: Spread | undefined, digits: number): string
 function formatNumber(value: number, digits: number): string {
   return Math.abs(value) >= 1000 ? Math.round(value).toLocaleString('en-US') : value.toFixed(digits)
 }
+
+/** The ratio of two servers in each run. None if they have different runs, as after combining result files. */
+export function ratiosOf(ours: readonly number[], theirs: readonly number[]): number[] {
+  return ours.length === theirs.length ? ours.map((value, run) => value / (theirs[run] as number)) : []
+}

@@ -1,7 +1,7 @@
 import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
-import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { formatSpread, ratiosOf, spreadOf } from '../measure/spread.ts'
 import { isTernmq, ratioTitleOf } from '../peer/server-name.ts'
 
 /** One value of one figure. */
@@ -32,10 +32,7 @@ export function figuresReport(
     const ours = own.map(valuesOf)
     const cells = others
       .map(valuesOf)
-      .flatMap((theirs) => [
-        cell(theirs),
-        ...ours.map((values) => cell(values.map((value, run) => value / (theirs[run] ?? Number.NaN)))),
-      ])
+      .flatMap((theirs) => [cell(theirs), ...ours.map((values) => cell(ratiosOf(values, theirs)))])
     if (others.flatMap(valuesOf).length > 0) compared.push([figure, ...ours.map(cell), ...cells, goal])
     else alone.push([figure, ...ours.map(cell), goal])
   }
