@@ -378,6 +378,7 @@ export class CommitLog {
     try {
       for (const start of this.#filesBetween(this.durableEnd, writtenEnd))
         if (start < this.#cutEnd) await this.files.datasync(start, true)
+      // The test spares most syncs the promises of this call.
       if (this.files.hasNewNames) await this.files.syncNamesAsync(true)
     } catch (error) {
       this.hasFailedSync = true

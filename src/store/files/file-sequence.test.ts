@@ -44,13 +44,16 @@ describe('the names of a file sequence', () => {
   })
 
   it('are not durable if an overlapping sync has failed', async () => {
-    const { files, nextSync } = open()
+    const { disk, files, nextSync } = open()
     files.create(0)
     const [first, second] = [files.syncNamesAsync(), files.syncNamesAsync()]
-    ;(await nextSync()).reject(errnoError('EIO', 'fsync', '/log'))
-    await assert.rejects(first, { code: 'EIO' })
-    ;(await nextSync()).resolve()
-    await assert.rejects(second, /could not sync the file names/)
+    const sync = await nextSync()
+    assert.deepEqual(disk.waiting, [])
+    sync.reject(errnoError('EIO', 'fsync', '/log'))
+    await Promise.all([
+      assert.rejects(first, { code: 'EIO' }),
+      assert.rejects(second, /could not sync the file names/),
+    ])
   })
 
   it('are synced off the event loop before a deletion ends', async () => {

@@ -47,9 +47,10 @@ export class FileSequence {
   /** Start offset of the most recently used file, whose path is cached because it is usually needed again. */
   #usedStart = -1
   #usedPath = ''
-  /** Number of times that files were created or deleted, and how many of these changes are durable. */
-  #nameChanges = 0
-  #syncedNameChanges = 0
+  /** Whether files were created or deleted since `syncNames`. */
+  #hasNewNames = false
+  /** The asynchronous sync of names that is under way. */
+  #syncingNames: Promise<void> | undefined
   /** Whether syncing the folder has failed. A later sync would then not make the new file names durable. */
   #hasFailedDirSync = false
 
@@ -106,12 +107,12 @@ export class FileSequence {
       this.#ensureFullSize(start, mayBeShort || holes.has(start))
     }
     // The previous process may have been killed after creating a file and before syncing its name.
-    if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#nameChanges++
+    if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#hasNewNames = true
   }
 
   /** Lets the next `syncNames` sync the folders if a file begins at or after this offset. */
   markNamesUnsyncedFrom(offset: number): void {
-    if ((this.#starts.at(-1) ?? -1) >= offset) this.#nameChanges++
+    if ((this.#starts.at(-1) ?? -1) >= offset) this.#hasNewNames = true
   }
 
   #fillGap(start: number, repairsFrom: number, holes: HoleRule): void {
@@ -210,7 +211,7 @@ export class FileSequence {
     // Copy the array to keep it at its exact length. Most queues have one file, and `push` would reserve room for 17
     // elements.
     this.#starts = [...this.#starts, start]
-    this.#nameChanges++
+    this.#hasNewNames = true
     return file
   }
 
@@ -248,30 +249,39 @@ export class FileSequence {
       this.#hasFailedDirSync = !isOutOfFiles(error)
       throw error
     }
-    this.#syncedNameChanges = this.#nameChanges
+    this.#hasNewNames = false
   }
 
   /** Whether created or deleted names are not yet durable. */
   get hasNewNames(): boolean {
-    return this.#syncedNameChanges < this.#nameChanges || this.#hasFailedDirSync
+    return this.#hasNewNames || this.#syncingNames !== undefined || this.#hasFailedDirSync
   }
 
-  /** Like `syncNames`, but asynchronous. Names that change meanwhile are left to the next call. */
+  /** Like `syncNames`, but asynchronous. Calls run one after the other, so that none hides the failure of another. */
   async syncNamesAsync(isUrgent = false): Promise<void> {
+    while (this.#syncingNames) await this.#syncingNames
+    const result = this.#syncDirs(isUrgent)
+    const finished = (): void => {
+      this.#syncingNames = undefined
+    }
+    this.#syncingNames = result.then(finished, finished)
+    return result
+  }
+
+  async #syncDirs(isUrgent: boolean): Promise<void> {
     this.#throwIfDirSyncFailed()
-    if (!this.hasNewNames) return
-    const changes = this.#nameChanges
+    if (!this.#hasNewNames) return
+    // Clear the flag first, so that names added during the sync are left to the next call.
+    this.#hasNewNames = false
     try {
       for (const dir of this.#dirs) await this.#disk.syncDir(dir, isUrgent)
     } catch (error) {
       // The folder was deleted in the meantime, so there is nothing to sync.
       if (errnoOf(error) === 'ENOENT' && this.isEmpty) return
-      this.#hasFailedDirSync ||= !isOutOfFiles(error)
+      if (isOutOfFiles(error)) this.#hasNewNames = true
+      else this.#hasFailedDirSync = true
       throw error
     }
-    // Another sync may have received the error for these names.
-    this.#throwIfDirSyncFailed()
-    this.#syncedNameChanges = Math.max(this.#syncedNameChanges, changes)
   }
 
   #throwIfDirSyncFailed(): void {
@@ -297,19 +307,20 @@ export class FileSequence {
       }
     }
     this.#onFileDeleted(start)
-    await this.syncNamesAsync()
+    // The sync is urgent, because one that messages wait for may have to follow it.
+    await this.syncNamesAsync(true)
   }
 
   /** Replaces the first file with the file at `path`. Reads that are under way still get the old content. */
   replaceFirst(path: string): void {
     this.#handles.close(this.pathOf(this.firstOffset))
     this.#disk.renameSync(path, this.pathOf(this.firstOffset))
-    this.#nameChanges++
+    this.#hasNewNames = true
   }
 
   /** Drops cached paths: a new file with the same start may be created in another folder. */
   #onFileDeleted(start: number): void {
-    this.#nameChanges++
+    this.#hasNewNames = true
     this.#folders?.forget(start)
     if (start === this.#usedStart) this.#usedStart = -1
   }
@@ -507,7 +518,7 @@ export class FileSequence {
   /** Clears the list of files without deleting them, because their folder is deleted. */
   forget(): void {
     this.#starts = []
-    this.#syncedNameChanges = this.#nameChanges
+    this.#hasNewNames = false
   }
 }
 

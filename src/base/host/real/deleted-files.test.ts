@@ -3,6 +3,8 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { errnoError } from '../errno-error.ts'
 import { RealDisk } from './real-disk.ts'
 
 it('the reader of a deleted file is closed off the event loop', (t) => {
@@ -16,4 +18,14 @@ it('the reader of a deleted file is closed off the event loop', (t) => {
   disk.unlinkSync(path)
   late.closeSync()
   assert.deepEqual([blocking.mock.callCount(), pooled.mock.callCount()], [1, 1])
+})
+
+it('a file that another machine has deleted is closed without an error', (t) => {
+  const file = new RealDisk().openSync(fileURLToPath(import.meta.url), 'read')
+  t.mock.method(fs, 'fstatSync', () => {
+    throw errnoError('ESTALE', 'fstat', 'file')
+  })
+  const pooled = t.mock.method(fs, 'close')
+  file.closeSync()
+  assert.equal(pooled.mock.callCount(), 1)
 })

@@ -312,9 +312,10 @@ class RealFile implements File {
     if (this.#callsUnderWay === 0) this.#closeHandle()
   }
 
-  /** The last reader of a deleted file frees its blocks, and may have to wait for the disk. The thread pool does that. */
+  /** The last close of a deleted file frees its blocks, which can wait for the disk. Writers may need that space at once. */
   #closeHandle(): void {
-    if (this.#mode === 'read' && fs.fstatSync(this.#handle).nlink === 0) fs.close(this.#handle)
+    // An error loses nothing: the file was only read, and its descriptor is released anyway.
+    if (this.#mode === 'read' && isDeleted(this.#handle)) fs.close(this.#handle, () => {})
     else fs.closeSync(this.#handle)
   }
 
@@ -336,6 +337,15 @@ class RealFile implements File {
 
   #check(syscall: string): void {
     if (!this.#open) throw errnoError('EBADF', syscall, this.#path)
+  }
+}
+
+function isDeleted(handle: number): boolean {
+  try {
+    return fs.fstatSync(handle).nlink === 0
+  } catch {
+    // NFS reports ESTALE for a file that another machine has deleted.
+    return true
   }
 }
 

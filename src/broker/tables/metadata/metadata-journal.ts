@@ -200,7 +200,7 @@ export class MetadataJournal {
     for (const name of journalsIn(this.#disk, this.#dir))
       if (Number(name) < number) await this.#syncJournal(Number(name))
     // Sync the folder too, because the journals are needed until all table files are written.
-    await this.#disk.syncDir(this.#dir)
+    await this.#syncNames()
     this.#syncedNumber = Math.max(this.#syncedNumber, number)
   }
 
@@ -251,7 +251,7 @@ export class MetadataJournal {
     if (this.#twins.delete((name) => Number(name) < number)) await this.#disk.syncDir(this.#twins.dir)
     for (const path of this.#olderPaths(number)) {
       this.#disk.unlinkSync(path)
-      await this.#disk.syncDir(this.#dir)
+      await this.#syncNames()
     }
   }
 
@@ -410,23 +410,33 @@ export class MetadataJournal {
   async #syncSoon(): Promise<void> {
     this.#isSyncing = true
     for (let failures = 0; failures < SYNC_ATTEMPTS && this.#unsynced.length > 0 && this.#file; ) {
-      let file: File | undefined
       try {
-        file = this.#completeJournal()
+        const file = this.#completeJournal()
         const count = this.#unsynced.length
-        await file.datasync()
-        if (!this.#isDirEntrySynced) await this.#disk.syncDir(this.#dir, true)
+        await file.datasync().catch((error) => {
+          // Ignore the error if a newer journal has begun, because it contains these lines too.
+          if (file === this.#file) throw error
+        })
+        if (file === this.#file && !this.#isDirEntrySynced) await this.#syncNames()
         if (file !== this.#file) continue
         this.#isDirEntrySynced = true
         this.#unsynced.splice(0, count)
       } catch (error) {
-        // Ignore the error if a newer journal has begun, because it contains these lines too.
-        if (file && file !== this.#file) continue
         this.#syncFailed(error)
         failures++
       }
     }
     this.#isSyncing = false
+  }
+
+  /** After a failure, the name of the newest journal may be lost, and no later sync would restore it. */
+  async #syncNames(): Promise<void> {
+    try {
+      await this.#disk.syncDir(this.#dir)
+    } catch (error) {
+      this.#isInDoubt = true
+      throw error
+    }
   }
 
   #syncFailed(error: unknown): void {
