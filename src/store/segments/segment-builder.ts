@@ -144,12 +144,13 @@ export class SegmentBuilder {
     this.bytes += records.length
   }
 
-  async write(): Promise<void> {
+  /** Writes the buffered bytes. Syncs the file if it is complete, or if enough bytes are unsynced. */
+  async write(isLast = false): Promise<void> {
     const content = this.#writeBuffer.subarray(0, this.bytes - this.#writtenBytes)
     this.crc = bulkCrc(content, 0, content.length, this.crc) >>> 0
     await writeFully(this.file, content, this.#writtenBytes)
     this.#writtenBytes = this.bytes
-    if (this.bytes - this.#syncedBytes < SYNC_BYTES) return
+    if (!isLast && this.bytes - this.#syncedBytes < SYNC_BYTES) return
     this.#syncedBytes = this.bytes
     await this.file.datasync()
   }
@@ -166,8 +167,7 @@ export class SegmentBuilder {
     const sealed = encodeJsonFrame(directory)
     this.#append(sealed)
     this.#append(sealed)
-    await this.write()
-    await this.file.datasync()
+    await this.write(true)
     return { directory, sealed }
   }
 
