@@ -41,6 +41,7 @@ describe('loadReport', () => {
     )
     assert.equal(row(report, 'broker CPU ratio')[2], '0.50 (0.50..0.50)')
     assert.equal(row(report, 'broker CPU us/msg')[4], '25.00 (10.00..40.00)')
+    assert.equal(row(report, 'CPU : peer').at(-2), '0.50 (0.50..0.50)')
   })
 
   it('shows no ratio for a scenario that one server did not finish', () => {

@@ -132,14 +132,17 @@ function figureTable(
   scenarios: readonly string[],
   labels: readonly string[],
 ): string {
+  const peer = labels.at(-1)
   const rows = scenarios.flatMap((scenario) =>
     labels.map((label) => {
-      const readings = results.filter((r) => r.scenario === scenario && r.label === label)
+      const of = (name = '') => results.filter((r) => r.scenario === scenario && r.label === name)
+      const readings = of(label)
+      const ratio = label === peer ? undefined : ratios(readings, of(peer), cpu)
       const cells = shown.map(({ read, digits }) => formatSpread(spreadOf(readings.map(read)), digits))
-      return [scenario, label, String(readings.length), ...cells]
+      return [scenario, label, String(readings.length), ...cells, formatSpread(ratio, 2)]
     }),
   )
-  return table(['scenario', 'server', 'runs', ...shown.map(({ title }) => title)], rows)
+  return table(['scenario', 'server', 'runs', ...shown.map(({ title }) => title), 'CPU : peer'], rows)
 }
 
 /** One sentence for each pair of `siblings` and each server that ran both scenarios. */

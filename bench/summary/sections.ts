@@ -18,6 +18,11 @@ function figures(name: RegExp, ...columns: readonly string[]): TableChoice {
   return { columns, keeps: ([first = '']) => name.test(first) }
 }
 
+/** The columns of a comparison on two versions of Node.js. */
+function beside(peer: string): string[] {
+  return ['figure', 'TernMQ', 'Node.js 20', peer, 'ratio']
+}
+
 function javaLoads(...columns: readonly string[]): Section {
   return section('rocketmq', {
     columns: ['scenario', 'server', 'broker CPU us/msg', 'msgs/s', ...columns],
@@ -30,7 +35,11 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   startup: section('rocketmq', { columns: ['server', 'first stored message ms', 'idle broker RSS MiB'] }),
   load: javaLoads('p99 ms'),
   'load-single': javaLoads('p99.9 ms'),
-  'load-bulk': javaLoads(),
+  // The warm-up of this report is too short for RocketMQ's single sends.
+  'load-bulk': section(
+    'rocketmq',
+    figures(/^(?!send-sync)/, 'scenario', 'server', 'broker CPU us/msg', 'msgs/s', 'CPU : peer'),
+  ),
   'load-secure': javaLoads(),
   grpc: section('rocketmq', { columns: ['load', 'server', 'CPU us/msg', 'msgs/s', 'p99 ms'] }),
 
@@ -49,23 +58,22 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     figures(/1 KiB.*(CPU us|RSS)|groups, lz4, produce: CPU|whole transaction/, 'figure', 'TernMQ', 'base'),
   ),
 
-  amqp: section(
+  amqp: section('amqp', figures(/^(?!.*joined).*CPU us|^(classic|quorum): msgs/, ...beside('RabbitMQ'))),
+  'amqp-sizes': section(
     'amqp',
-    figures(/^(?!.*(client's CPU|joined|declaration))/, 'figure', 'TernMQ', 'RabbitMQ'),
+    figures(/RSS/, 'figure', 'TernMQ', 'RabbitMQ'),
     figures(
       /million queues: (RSS,|restart)|backlog: (RSS|restart)|Raft group: (leader|conf)/,
       'figure',
       'TernMQ',
     ),
   ),
-  jms: section(
-    'amqp',
-    figures(/CPU|no sync: messages|OpenWire.*no sync: RSS/, 'figure', 'TernMQ', 'ActiveMQ Classic'),
-  ),
+  jms: section('amqp', figures(/CPU|OpenWire.*no sync/, ...beside('ActiveMQ Classic'))),
 
-  mqtt: section(
+  mqtt: section('mqtt', figures(/CPU|per device/, ...beside('Mosquitto'), 'aedes')),
+  'mqtt-sizes': section(
     'mqtt',
-    figures(/CPU|^idle|connection|queued/, 'figure', 'TernMQ', 'Mosquitto', 'aedes'),
+    figures(/^idle|connection|queued/, 'figure', 'TernMQ', 'Mosquitto', 'aedes'),
     figures(
       /^[\d,]+ devices(?!.*(peak|leader's))|^million (offline|retained).*: (RSS,|kill)/,
       'figure',
@@ -92,10 +100,14 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     'storage',
     { columns: ['figure', 'TernMQ', 'Kafka', 'RocketMQ'] },
     figures(
-      /^50 ms|^topic with 1 %|^4 queues: (bytes|PUTs|send p99(,| without a tier,) ms)|queues: added (CPU of the|peak)|^replacement/,
+      /^50 ms|^topic with 1 %|^50,000 queues: added (CPU of the|peak)|^replacement/,
       'figure',
       'TernMQ',
     ),
+  ),
+  uploads: section(
+    'storage',
+    figures(/: (bytes|PUTs per|send p99|added (CPU of the|peak))/, 'figure', 'TernMQ', 'Node.js 20'),
   ),
   repair: section('storage', {
     columns: ['log, MiB', 'all output of the other members, KiB', 'until the message is read, ms'],
