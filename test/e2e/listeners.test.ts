@@ -116,17 +116,23 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
   let server = broker.spawn()
   // only the supervisor has a NameServer
   let { mqttAddresses } = await server.logged('ready', 'namesrv')
-  const importCount = (): number => server.stdout.split(/mqttPasswordFile (?:is )?imported/).length
+  // Each step waits for both groups, because a stop during an import makes it fail.
+  const bothGroupsLog = (outcome: RegExp, from: number): Promise<unknown> =>
+    server.reached(() => server.stdout.slice(from).split(outcome).length > 2, `${outcome} at both groups`)
+  const imported = /mqttPasswordFile (?:is )?imported/
+  const reload = (): Promise<unknown> => {
+    server.signal('SIGHUP')
+    return bothGroupsLog(imported, server.stdout.length)
+  }
   const logsIn = (username: string): Promise<boolean> =>
     connectAsync(`mqtt://${mqttAddresses}`, { username, password: 'secret', reconnectPeriod: 0 }).then(
       (client) => client.endAsync().then(() => true),
       () => false,
     )
+  await bothGroupsLog(imported, 0)
   for (const users of [['ann', 'bob'], ['ann'], ['ann', 'bob'], []]) {
     write(...users)
-    const before = importCount()
-    server.signal('SIGHUP')
-    await server.reached(() => importCount() >= before + 2, 'importing at both groups')
+    await reload()
     assert.deepEqual(
       [await logsIn('ann'), await logsIn('bob')],
       [users.includes('ann'), users.includes('bob')],
@@ -138,9 +144,9 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
   write('ann', 'bob')
   server = broker.spawn()
   mqttAddresses = (await server.logged('ready', 'namesrv')).mqttAddresses
-  await server.reached(() => importCount() > 1, 'importing at the start')
+  await bothGroupsLog(/mqttPasswordFile (?:is )?(?:imported|skipped)/, 0)
   assert.equal(await logsIn('ann'), false)
-  server.signal('SIGHUP')
+  await reload()
   await eventually(async () => (await logsIn('ann')) && logsIn('bob'))
   await broker.stop()
   assert.doesNotMatch(broker.process.stdout, /has failed/)
