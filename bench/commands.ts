@@ -5,7 +5,7 @@
 // the CPU time of its child processes. Other work on the machine only adds to it, also on the host
 // of a virtual machine: therefore the smallest time counts, and more rounds follow while a limit is
 // exceeded. Fails if a command takes more than four times as long as `node -e 0`, or a test broker
-// more than nine times. Takes 20 to 60 s.
+// more than nine times. Takes 15 to 120 s.
 
 import { execFileSync } from 'node:child_process'
 import { startCluster } from '../test/harness/cluster.ts'
@@ -17,11 +17,9 @@ const RATIO_MAX = 4
 /** The same for a process that loads the broker and starts one. */
 const TEST_BROKER_RATIO_MAX = 9
 
-const ROUNDS = 5
-const ROUNDS_MAX = 15
+const ROUNDS = 25
+const ROUNDS_MAX = 200
 
-/** Runs per round, because a shell counts in steps of 10 ms. */
-const RUNS = 5
 const PROGRAM = 'dist/program/main.js'
 
 const testBroker =
@@ -68,17 +66,18 @@ function checksOf([nodeMs = Number.NaN, ...others]: readonly number[]): LimitChe
 }
 
 /**
- * Runs a command of Node.js. Returns its CPU time, which the shell prints as `0m0.080000s
- * 0m0.010000s` for its child processes.
+ * Runs a command of Node.js. Returns its CPU time, which bash prints as `0m0.081s 0m0.012s` for its child
+ * processes. Other shells round both figures down to 10 ms, which is half of the time of `node -e 0`.
  */
 function cpuMsOf(command: readonly string[]): number {
-  const script = `for run in ${'1 '.repeat(RUNS)}; do "$@" > /dev/null || exit 1; done; times`
-  const output = execFileSync('sh', ['-c', script, 'sh', process.execPath, ...command], { encoding: 'utf8' })
+  const script = '"$@" > /dev/null && LC_ALL=C && times'
+  const output = execFileSync('bash', ['-c', script, 'bash', process.execPath, ...command], {
+    encoding: 'utf8',
+  })
   const ofChildren = output.trim().split('\n').at(-1) ?? ''
   const times = [...ofChildren.matchAll(/(\d+)m([\d.]+)s/g)]
-  const totalMs = times.reduce(
+  return times.reduce(
     (sum, [, minutes, seconds]) => sum + Number(minutes) * 60_000 + Number(seconds) * 1000,
     0,
   )
-  return totalMs / RUNS
 }
