@@ -112,7 +112,8 @@ async function bundleProgram(folder) {
       }),
     ),
   ])
-  for (const name of ['cli', 'server', ...COMMANDS.map((each) => each.name)]) inAscii(`${folder}/${name}.cjs`)
+  for (const name of ['cli', 'server', ...COMMANDS.map((each) => each.name)])
+    tuneLoading(`${folder}/${name}.cjs`)
   // as CommonJS, which Node.js loads faster; in old syntax, so that an old Node.js can print that it
   // is too old
   await build({
@@ -156,7 +157,7 @@ function bundleParts(folder, { parts, inPart }) {
     // OpenTelemetry's packages are not installed with TernMQ. Of their ES modules, only the used code is taken
     const ofPackages = name === 'otlp' ? { mainFields: ['module', 'main'] } : { packages: 'external' }
     const result = await build({ ...cached, ...options, ...ofPackages })
-    inAscii(outfile)
+    tuneLoading(outfile)
     return result
   })
 }
@@ -184,7 +185,7 @@ async function bundleEntryPoints(folder) {
     packages: 'external',
     plugins: [{ name: 'shared-errors', setup: shareErrors }, split.inServer],
   })
-  inAscii(`${folder}/broker.cjs`)
+  tuneLoading(`${folder}/broker.cjs`)
   const names = Object.keys(published).flatMap((path) => /^\.\/(\w+)$/.exec(path)?.[1] ?? [])
   copyTypes(names)
   const { metafile } = await build({
@@ -264,10 +265,18 @@ function copyEngine(folder) {
     copyFileSync(`engine/${name}`, `${folder}/${name}`)
 }
 
-/** Escapes other characters than ASCII: bundles are read as Latin-1, which is faster. */
-function inAscii(file) {
+/**
+ * Rewrites a bundle so that it loads faster:
+ * - Other characters than ASCII are escaped, so that it can be read as Latin-1.
+ * - esbuild wraps each lazy module in an object with the module's path as its key. They get one key, because V8 would
+ *   create a hidden class for each.
+ */
+function tuneLoading(file) {
   const escaped = (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`
-  writeFileSync(file, readFileSync(file, 'utf8').replace(/[^\0-\x7f]/g, escaped))
+  const code = readFileSync(file, 'utf8')
+    .replace(/[^\0-\x7f]/g, escaped)
+    .replace(/\b__esm\(\{\s*"[^"]+"\(/g, '__esm({init(')
+  writeFileSync(file, code)
 }
 
 /** Fills a new folder, and puts it in the place of the old one. */

@@ -1,6 +1,6 @@
 import { advertisedAddressSetting, dynamic, flag, integer, word } from '../../../base/setting.ts'
 import type { Protocol } from '../../contract/protocol.ts'
-import { ID_EXPIRATION_MS } from '../model/producer-transactions.ts'
+import { ID_EXPIRATION_MS } from '../model/transaction-state.ts'
 import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
 

@@ -21,6 +21,7 @@ import type { Slots } from './slots.ts'
 import {
   EPOCH_MAX,
   hasUnconfirmedBranches,
+  ID_EXPIRATION_MS,
   isAwaitingCommit,
   type LoggedState,
   mayGrow,
@@ -31,9 +32,6 @@ import {
   TRANSACTION_TABLE,
   type TransactionState,
 } from './transaction-state.ts'
-
-/** Kafka's default of transactional.id.expiration.ms. */
-export const ID_EXPIRATION_MS = 7 * 24 * 3_600_000
 
 /** How long a commit is kept: a producer may retry it, and recovery needs it until the markers are replicated. */
 const COMMIT_KEPT_MS = 60_000

@@ -7,6 +7,9 @@ import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
+/** Kafka's default of transactional.id.expiration.ms. */
+export const ID_EXPIRATION_MS = 7 * 24 * 3_600_000
+
 /** The highest producer epoch. No producer gets it, so that one with the epoch before it can still be fenced. */
 export const EPOCH_MAX = 32_767
 
