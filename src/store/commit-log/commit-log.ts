@@ -1,5 +1,6 @@
 import type { Buffers } from '../../base/buffers.ts'
 import { MqError } from '../../base/errors.ts'
+import { Mutex } from '../../base/mutex.ts'
 import { putInt32 } from '../../protocol/bytes/big-endian.ts'
 import { BLANK_BYTES, type RecordDraft, RecordMagic } from '../../protocol/message/record-draft.ts'
 import { type FileSequence, writeZeros } from '../files/file-sequence.ts'
@@ -59,8 +60,7 @@ export class CommitLog {
   #isWriting = false
   /** Lowest offset at which the log was truncated during the running datasync. */
   #cutEnd = Number.POSITIVE_INFINITY
-  /** The datasync under way. */
-  #syncing: Promise<void> | undefined
+  readonly #syncs = new Mutex()
 
   /** @param undurableBytesMax limit of unsynced bytes. Messages are refused beyond it, so syncs begin well before */
   constructor(
@@ -302,14 +302,8 @@ export class CommitLog {
    * @returns the offset up to which the log is durable
    * @throws the disk's error; from then on MqError internal until `writeAgain`
    */
-  async datasync(): Promise<number> {
-    while (this.#syncing) await this.#syncing
-    const result = this.#sync()
-    const finished = (): void => {
-      this.#syncing = undefined
-    }
-    this.#syncing = result.then(finished, finished)
-    return result
+  datasync(): Promise<number> {
+    return this.#syncs.run(() => this.#sync())
   }
 
   /**
@@ -358,17 +352,12 @@ export class CommitLog {
     const { files } = this
     const start = files.startOf(offset)
     if (start + files.fileBytes <= this.durableEnd) return files.datasync(start)
-    while (this.#syncing) await this.#syncing
-    const result = files.datasync(start)
-    const finished = (hasFailed: boolean): void => {
-      this.hasFailedSync ||= hasFailed && Math.max(this.writtenEnd, this.allocatedEnd) > this.durableEnd
-      this.#syncing = undefined
-    }
-    this.#syncing = result.then(
-      () => finished(false),
-      () => finished(true),
+    return this.#syncs.run(() =>
+      files.datasync(start).catch((error) => {
+        this.hasFailedSync ||= Math.max(this.writtenEnd, this.allocatedEnd) > this.durableEnd
+        throw error
+      }),
     )
-    return result
   }
 
   async #sync(): Promise<number> {
@@ -378,8 +367,8 @@ export class CommitLog {
     try {
       for (const start of this.#filesBetween(this.durableEnd, writtenEnd))
         if (start < this.#cutEnd) await this.files.datasync(start, true)
-      // The test spares most syncs the promises of this call.
-      if (this.files.hasNewNames) await this.files.syncNamesAsync(true)
+      // Check first, so that most syncs need no further promise.
+      if (this.files.hasUnsyncedNames) await this.files.syncNamesAsync(true)
     } catch (error) {
       this.hasFailedSync = true
       throw error

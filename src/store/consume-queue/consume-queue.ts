@@ -367,7 +367,7 @@ export class ConsumeQueue implements ArrivalSource {
     }
     // The queue may have been truncated during the sync, so take the lower offset.
     if (!this.#hasFailedSync) this.#syncedOffset = Math.min(flushedOffset, this.flushedOffset)
-    if (!this.#isDeleted && this.files.hasNewNames) await this.files.syncNamesAsync()
+    if (!this.#isDeleted && this.files.hasUnsyncedNames) await this.files.syncNamesAsync()
   }
 
   /** Entries below this offset are durable. Later ones in the files may be lost. */

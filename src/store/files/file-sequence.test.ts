@@ -40,7 +40,19 @@ describe('the names of a file sequence', () => {
     files.create(100)
     ;(await nextSync()).resolve()
     await syncing
-    assert.equal(files.hasNewNames, true)
+    assert.equal(files.hasUnsyncedNames, true)
+  })
+
+  it('are not durable if a blocking sync fails during another', async (t) => {
+    const { disk, files, nextSync } = open()
+    files.create(0)
+    const syncing = files.syncNamesAsync()
+    t.mock.method(disk, 'syncDirSync', () => {
+      throw errnoError('EIO', 'fsync', '/log')
+    })
+    assert.throws(() => files.syncNames(), { code: 'EIO' })
+    ;(await nextSync()).resolve()
+    await assert.rejects(syncing, /could not sync the file names/)
   })
 
   it('are not durable if an overlapping sync has failed', async () => {
@@ -65,7 +77,7 @@ describe('the names of a file sequence', () => {
     assert.equal(isDeleted, false)
     sync.resolve()
     await deleting
-    assert.deepEqual([files.starts, files.hasNewNames, disk.blockingCount], [[100], false, 0])
+    assert.deepEqual([files.starts, files.hasUnsyncedNames, disk.blockingCount], [[100], false, 0])
   })
 
   it('are synced off the event loop before a new file of the log counts as durable', async () => {

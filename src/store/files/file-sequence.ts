@@ -1,6 +1,7 @@
 import { errnoOf, isOutOfFiles, MqError } from '../../base/errors.ts'
 import type { LossTolerantDisk } from '../../base/host/worn/loss-tolerant-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
+import { Mutex } from '../../base/mutex.ts'
 import { type FileFolders, isSequenceFileName } from './file-folders.ts'
 import { sizeOfFiles } from './file-size.ts'
 import type { HandlePool, HandleUse } from './handle-pool.ts'
@@ -49,8 +50,8 @@ export class FileSequence {
   #usedPath = ''
   /** Whether files were created or deleted since `syncNames`. */
   #hasNewNames = false
-  /** The asynchronous sync of names that is under way. */
-  #syncingNames: Promise<void> | undefined
+  /** Created on first use, because each queue has a file sequence. */
+  #nameSyncs: Mutex | undefined
   /** Whether syncing the folder has failed. A later sync would then not make the new file names durable. */
   #hasFailedDirSync = false
 
@@ -242,7 +243,7 @@ export class FileSequence {
    */
   syncNames(): void {
     this.#throwIfDirSyncFailed()
-    if (!this.hasNewNames) return
+    if (!this.hasUnsyncedNames) return
     try {
       for (const dir of this.#dirs) this.#disk.syncDirSync(dir)
     } catch (error) {
@@ -253,19 +254,14 @@ export class FileSequence {
   }
 
   /** Whether created or deleted names are not yet durable. */
-  get hasNewNames(): boolean {
-    return this.#hasNewNames || this.#syncingNames !== undefined || this.#hasFailedDirSync
+  get hasUnsyncedNames(): boolean {
+    return this.#hasNewNames || this.#nameSyncs?.isLocked === true || this.#hasFailedDirSync
   }
 
   /** Like `syncNames`, but asynchronous. Calls run one after the other, so that none hides the failure of another. */
-  async syncNamesAsync(isUrgent = false): Promise<void> {
-    while (this.#syncingNames) await this.#syncingNames
-    const result = this.#syncDirs(isUrgent)
-    const finished = (): void => {
-      this.#syncingNames = undefined
-    }
-    this.#syncingNames = result.then(finished, finished)
-    return result
+  syncNamesAsync(isUrgent = false): Promise<void> {
+    this.#nameSyncs ??= new Mutex()
+    return this.#nameSyncs.run(() => this.#syncDirs(isUrgent))
   }
 
   async #syncDirs(isUrgent: boolean): Promise<void> {
@@ -282,6 +278,8 @@ export class FileSequence {
       else this.#hasFailedDirSync = true
       throw error
     }
+    // A blocking sync may have received the failure, which the kernel reports only once.
+    this.#throwIfDirSyncFailed()
   }
 
   #throwIfDirSyncFailed(): void {

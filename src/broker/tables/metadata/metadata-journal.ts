@@ -1,6 +1,7 @@
 import { readFile, writeWhole } from '../../../base/atomic-file.ts'
 import { isDiskFull } from '../../../base/errors.ts'
 import type { Disk, File } from '../../../base/host.ts'
+import { Mutex } from '../../../base/mutex.ts'
 import type { Steps } from '../../../base/steps.ts'
 import type { Turn } from '../../../base/turn.ts'
 import { crc32Of, crc32OfAll } from '../../../protocol/bytes/crc32.ts'
@@ -54,6 +55,8 @@ export class MetadataJournal {
   readonly #turn: Turn
   readonly #isSyncFlush: boolean
   readonly #onFailed: (error: unknown, isInDoubt: boolean) => void
+  /** Syncs of the folder run one after the other, so that none hides the failure of another. */
+  readonly #nameSyncs = new Mutex()
   /** Encoded lines of this turn. */
   #lines: Buffer = Buffer.allocUnsafeSlow(LINES_BYTES)
   #linesEnd = 0
@@ -213,7 +216,7 @@ export class MetadataJournal {
     try {
       if (this.#syncedNumber < number) await this.syncOlder(number)
       await this.#syncJournal(number)
-      return !wasInDoubt
+      return !wasInDoubt && !this.#isInDoubt
     } catch (error) {
       this.#syncFailed(error)
       return false
@@ -418,7 +421,7 @@ export class MetadataJournal {
           if (file === this.#file) throw error
         })
         if (file === this.#file && !this.#isDirEntrySynced) await this.#syncNames()
-        if (file !== this.#file) continue
+        if (file !== this.#file || this.#isInDoubt) continue
         this.#isDirEntrySynced = true
         this.#unsynced.splice(0, count)
       } catch (error) {
@@ -430,13 +433,13 @@ export class MetadataJournal {
   }
 
   /** After a failure, the name of the newest journal may be lost, and no later sync would restore it. */
-  async #syncNames(): Promise<void> {
-    try {
-      await this.#disk.syncDir(this.#dir)
-    } catch (error) {
-      this.#isInDoubt = true
-      throw error
-    }
+  #syncNames(): Promise<void> {
+    return this.#nameSyncs.run(() =>
+      this.#disk.syncDir(this.#dir).catch((error) => {
+        this.#isInDoubt = true
+        throw error
+      }),
+    )
   }
 
   #syncFailed(error: unknown): void {

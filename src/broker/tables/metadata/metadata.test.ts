@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile, replaceFileSync } from '../../../base/atomic-file.ts'
+import { errnoError } from '../../../base/host/errno-error.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
@@ -181,6 +182,19 @@ describe('Metadata', () => {
     await clock.settle()
     assert.equal(syncCount, 2)
     assert.deepEqual(wordsAfterPowerLoss(disk), [['a', 'b', 'c', 'd'], []])
+  })
+
+  it('writes the files for a change in a journal whose name may be lost', async (t) => {
+    const { other, metadata, clock, disk } = started('ASYNC_FLUSH')
+    t.mock.method(disk, 'syncDir').mock.mockImplementationOnce(async (path) => {
+      throw errnoError('EIO', 'fsync', path)
+    })
+    other.add('first')
+    await clock.advanceUntilSettled(metadata.checkpoint(), 1000)
+    other.add('second')
+    await clock.settle()
+    await clock.advanceUntilSettled(metadata.syncAll(), 1000)
+    assert.match(`${readFile(disk, '/store/config/o.json')}`, /second/)
   })
 
   it('syncs an urgent change to another journal if a datasync fails with SYNC_FLUSH', async () => {

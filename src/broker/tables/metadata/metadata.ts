@@ -423,7 +423,9 @@ export class Metadata {
 
   /** Syncs all written lines, also those that are not urgent. */
   async syncAll(): Promise<void> {
-    if (!(await this.#journal.syncAll())) await this.#checkpointing
+    if (await this.#journal.syncAll()) return
+    // A checkpoint that is under way may have taken the tables' content before the last changes.
+    await (this.#isStopped ? this.#checkpointing : this.checkpoint())
   }
 
   /** Like `syncAll`. @returns false if changes may be only in memory, as on a full disk */
