@@ -39,6 +39,7 @@ const SLOW_CODES: readonly number[] = [
   RequestCode.QUERY_MESSAGE,
   31_157, // TERN_IMPORT_DEVICES of the module mqtt
   RequestCode.GET_CONSUME_STATS,
+  RequestCode.DELETE_EXPIRED_COMMITLOG,
   RequestCode.TERN_TEST_ALERT,
   RequestCode.TERN_CHECK_TIER,
   RequestCode.TERN_PLAN_OPERATION,
