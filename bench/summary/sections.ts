@@ -19,8 +19,8 @@ function figures(name: RegExp, ...columns: readonly string[]): TableChoice {
 }
 
 /** The columns of a comparison on two versions of Node.js. */
-function beside(peer: string): string[] {
-  return ['figure', 'TernMQ', 'Node.js 20', peer, 'ratio']
+function beside(peer: string, first = 'figure'): string[] {
+  return [first, 'TernMQ', 'Node.js 20', peer, 'ratio']
 }
 
 function javaLoads(...columns: readonly string[]): Section {
@@ -48,9 +48,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     figures(/^(first stored|idle RSS|RSS at full|p99 at 1000)/, 'figure', 'TernMQ', 'Kafka'),
     figures(
       /^(OMB 16|lz4|zstd|OMB 64|OMB 1,000).*(produce|backlog), CPU|^(OMB 16.*KiB|lz4(, 1,000.*)?): live, CPU|^(lz4|lz4, no.*): bytes on/,
-      'per record',
-      'TernMQ',
-      'Kafka',
+      ...beside('Kafka', 'per record'),
     ),
   ),
   'kafka-cluster': section(
