@@ -266,6 +266,20 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.equal(exitCode, 0)
   })
 
+  it('fails if --follow is ended while a server does not respond', async (t) => {
+    const { source, target } = await startPair(t)
+    target.cli.clock = new HastyClock()
+    let rounds = 0
+    beforeRequests(t, RequestCode.GET_ALL_CONSUMER_OFFSET, async () => {
+      if (++rounds === 8) target.cli.interruption.abort()
+      if (rounds > 5) throw new ClientError('timeout', 'no response in time')
+    })
+    const { out, error, exitCode } = await target.cli.run('import', source.system.namesrv, '--follow')
+    assert.match(out, /Caught up/)
+    assert.match(error, /Interrupted\. The same command continues/)
+    assert.equal(exitCode, 1)
+  })
+
   it('takes retries, dead letters and delays, which arrive once although the source delivers them too [sweep]', async (t) => {
     const [sourceClock, targetClock] = [new FastClock(), new FastClock()]
     const settings = {

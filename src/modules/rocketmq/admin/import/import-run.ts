@@ -72,7 +72,7 @@ export class ImportRun {
       const output = await this.#runSession().catch((error: unknown) => this.#waitAfterError(error))
       if (output) return output
     }
-    return this.#finalOutput(options.follow ? 'followed' : 'interrupted')
+    return this.#finalOutput(options.follow && this.#failedMs === undefined ? 'followed' : 'interrupted')
   }
 
   /** Runs one attempt of the import. @returns undefined if it was interrupted */
