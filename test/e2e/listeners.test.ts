@@ -116,20 +116,21 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
   let server = broker.spawn()
   // only the supervisor has a NameServer
   let { mqttAddresses } = await server.logged('ready', 'namesrv')
-  // Each step waits for both groups, because a stop during an import makes it fail.
-  const bothGroupsLog = (outcome: RegExp, from: number): Promise<unknown> =>
-    server.reached(() => server.stdout.slice(from).split(outcome).length > 2, `${outcome} at both groups`)
-  const imported = /mqttPasswordFile (?:is )?imported/
-  const reload = (): Promise<unknown> => {
+  const reload = (outcome = /mqttPasswordFile (?:is )?imported/): Promise<unknown> => {
+    const from = server.stdout.length
     server.signal('SIGHUP')
-    return bothGroupsLog(imported, server.stdout.length)
+    return server.reached(
+      () => server.stdout.slice(from).split(outcome).length > 2,
+      `${outcome} at both groups`,
+    )
   }
   const logsIn = (username: string): Promise<boolean> =>
     connectAsync(`mqtt://${mqttAddresses}`, { username, password: 'secret', reconnectPeriod: 0 }).then(
       (client) => client.endAsync().then(() => true),
       () => false,
     )
-  await bothGroupsLog(imported, 0)
+  // A reload follows the import of the start, which logs nothing at a group that the other has preceded.
+  await reload(/mqttPasswordFile is imported already/)
   for (const users of [['ann', 'bob'], ['ann'], ['ann', 'bob'], []]) {
     write(...users)
     await reload()
@@ -144,10 +145,11 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
   write('ann', 'bob')
   server = broker.spawn()
   mqttAddresses = (await server.logged('ready', 'namesrv')).mqttAddresses
-  await bothGroupsLog(/mqttPasswordFile (?:is )?(?:imported|skipped)/, 0)
+  await server.reached(() => server.stdout.includes('mqttPasswordFile imported'), 'importing at the start')
   assert.equal(await logsIn('ann'), false)
-  await reload()
+  await reload(/mqttPasswordFile (?:is )?(?:imported|skipped)/)
   await eventually(async () => (await logsIn('ann')) && logsIn('bob'))
+  // This comes before the stop, which makes an import fail if one is still under way.
+  assert.doesNotMatch(server.stdout, /has failed/)
   await broker.stop()
-  assert.doesNotMatch(broker.process.stdout, /has failed/)
 })
