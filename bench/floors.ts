@@ -1,13 +1,11 @@
-// Measures the least CPU time in which Node.js moves checked bytes between a socket and a file, without any protocol.
-// Another process is the client. The file has 1 GiB, and is read from the page cache.
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, fdatasyncSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+// Measures the least CPU time in which Node.js stores and sends checked bytes, without any protocol. Another process is
+// the client.
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { crc32 } from '@node-rs/crc32'
+import { measureBytes } from './floors/bytes.ts'
+import { measureRequests } from './floors/requests.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { table } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
@@ -18,79 +16,22 @@ const { values: options } = parseArgs({
 })
 
 const RUNS = 3
-const FILE_BYTES = 2 ** 30
-const buffer = Buffer.alloc(256 * 1024, 'floor')
 
-const WORKS: Readonly<Record<string, (port: number, fd: number) => Promise<void>>> = {
-  'receive, CRC, write, one sync': store,
-  'read 256 KiB at a time, CRC, send': (port, fd) => serve(port, fd, buffer.length),
-  'read scattered parts of 16 KiB, CRC, send': (port, fd) => serve(port, fd, 16 * 1024),
-  'read scattered parts of 1 KiB, CRC, send': (port, fd) => serve(port, fd, 1024),
+const target = new ReportTarget(options, 'floors')
+const machine = machineLine(describeMachine('npm run bench -- floors'))
+const dir = mkdtempSync(join(options['store-dir'], 'ternmq-floors-'))
+try {
+  const bytes = table(['work', 'CPU us/KiB'], await rowsOf(measureBytes))
+  const requests = table(['requests', 'CPU us/request'], await rowsOf(measureRequests))
+  target.write(`${machine}\n\n${bytes}\n\n${requests}`)
+} finally {
+  rmSync(dir, { recursive: true })
 }
 
-if (process.send) beClient()
-else await measure()
-
-async function measure(): Promise<void> {
-  const target = new ReportTarget(options, 'floors')
-  const machine = machineLine(describeMachine('npm run bench -- floors'))
-  const client = fork(new URL(import.meta.url))
-  const dir = mkdtempSync(join(options['store-dir'], 'ternmq-floors-'))
-  const rows = Object.entries(WORKS).map(([name, work]) => ({ name, work, readings: [] as number[] }))
-  try {
-    const [port] = await once(client, 'message')
-    for (let run = 0; run < RUNS; run++) {
-      const fd = openSync(join(dir, String(run)), 'w+')
-      for (const { readings, work } of rows) {
-        const before = process.cpuUsage()
-        await work(port, fd)
-        const { system, user } = process.cpuUsage(before)
-        readings.push((system + user) / (FILE_BYTES / 1024))
-      }
-      closeSync(fd)
-    }
-  } finally {
-    client.disconnect()
-    rmSync(dir, { recursive: true })
-  }
-  const cells = rows.map(({ name, readings }) => [name, formatSpread(spreadOf(readings), 2)])
-  target.write(`${machine}\n\n${table(['work', 'CPU us/KiB'], cells)}`)
-}
-
-async function store(port: number, fd: number): Promise<void> {
-  const callback = (bytes: number): boolean => {
-    crc32(buffer.subarray(0, bytes))
-    return writeSync(fd, buffer, 0, bytes) > 0
-  }
-  await once(connect({ host: '127.0.0.1', port, onread: { buffer, callback } }).end(), 'close')
-  fdatasyncSync(fd)
-}
-
-function serve(port: number, fd: number, partBytes: number): Promise<void> {
-  let position = 0
-  return sendAll(connect(port, '127.0.0.1').resume(), () => {
-    for (let at = 0; at < buffer.length; at += partBytes) {
-      // an odd step reaches each part once
-      position = (position + 1001 * partBytes) % FILE_BYTES
-      readSync(fd, buffer, at, partBytes, position)
-    }
-    crc32(buffer)
-  })
-}
-
-async function sendAll(socket: Socket, fill?: () => void): Promise<void> {
-  for (let bytes = 0; bytes < FILE_BYTES; bytes += buffer.length) {
-    fill?.()
-    await new Promise((resolve) => socket.write(buffer, resolve))
-  }
-  await once(socket.end(), 'close')
-}
-
-/** Drops what it gets, and sends a file's worth of bytes if it gets nothing. */
-function beClient(): void {
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
-    socket.resume().on('end', () => (socket.bytesRead === 0 ? sendAll(socket) : socket.end()))
-  })
-  server.listen(0, '127.0.0.1', () => process.send?.((server.address() as AddressInfo).port))
-  process.on('disconnect', () => process.exit())
+async function rowsOf(measure: (file: string) => Promise<Map<string, number>>): Promise<string[][]> {
+  const readings = new Map<string, number[]>()
+  for (let run = 0; run < RUNS; run++)
+    for (const [name, cpuUs] of await measure(join(dir, 'log')))
+      readings.set(name, [...(readings.get(name) ?? []), cpuUs])
+  return [...readings].map(([name, values]) => [name, formatSpread(spreadOf(values), 2)])
 }
