@@ -33,13 +33,9 @@ function javaLoads(...columns: readonly string[]): Section {
 /** The published reports by the names of their markers, with the rows and columns that their pages have room for. */
 export const SECTIONS: Readonly<Record<string, Section>> = {
   startup: section('rocketmq', { columns: ['server', 'first stored message ms', 'idle broker RSS MiB'] }),
-  load: javaLoads('p99 ms'),
+  load: javaLoads('p99 ms', 'CPU : peer'),
   'load-single': javaLoads('p99.9 ms'),
-  // The warm-up of this report is too short for RocketMQ's single sends.
-  'load-bulk': section(
-    'rocketmq',
-    figures(/^(?!send-sync)/, 'scenario', 'server', 'broker CPU us/msg', 'msgs/s', 'CPU : peer'),
-  ),
+  'load-bulk': javaLoads('CPU : peer'),
   'load-secure': javaLoads(),
   grpc: section('rocketmq', { columns: ['load', 'server', 'CPU us/msg', 'msgs/s', 'p99 ms'] }),
 
@@ -110,6 +106,11 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   repair: section('storage', {
     columns: ['log, MiB', 'all output of the other members, KiB', 'until the message is read, ms'],
   }),
+  floors: section(
+    'storage',
+    { columns: ['work', 'CPU us/KiB'] },
+    { columns: ['requests', 'CPU us/request'] },
+  ),
 
   'noisy-neighbour': section('heavy-loads', {
     columns: ['load', 'limit MiB', 'peak MiB', 'deaths', 'lost', 'p99 ms'],
