@@ -9,7 +9,7 @@
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { type DelayProperties, latenessOf, sendPending } from './delay/delayed-load.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
 import { logProgress, table } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
@@ -42,7 +42,7 @@ const loads: readonly (readonly [string, DelayProperties])[] = [
 
 await runProgram(async () => {
   const target = new ReportTarget(options, 'delay')
-  const machine = machineLine(describeMachine(`npm run bench -- delay ${process.argv.slice(2).join(' ')}`))
+  const machine = machineLine(describeMachine(`npm run bench -- delay ${givenOptions()}`))
   const plan = await ternmqPlan({
     storeParent: options['store-dir'],
     flushDiskType: 'ASYNC_FLUSH',

@@ -6,7 +6,7 @@
 
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { logProgress, table } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
@@ -28,7 +28,7 @@ let gcBefore = 0
 await runProgram(async () => {
   const target = new ReportTarget(options, 'loop')
   buildGenerator()
-  const machine = machineLine(describeMachine(`npm run bench -- loop ${process.argv.slice(2).join(' ')}`))
+  const machine = machineLine(describeMachine(`npm run bench -- loop ${givenOptions()}`))
   const plan = await ternmqPlan({
     storeParent: options['store-dir'],
     flushDiskType: 'ASYNC_FLUSH',

@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { untilOrTimeout } from '../test/harness/eventually.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
 import { logProgress, table } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
@@ -61,7 +61,7 @@ await runProgram(async () => {
   const setup = SETUPS.find((each) => each === options.setup)
   if (!setup) throw new RangeError(`--setup must be one of ${SETUPS.join(', ')}, got "${options.setup}"`)
   const target = new ReportTarget(options, 'memory')
-  const machine = machineLine(describeMachine(`npm run bench -- memory ${process.argv.slice(2).join(' ')}`))
+  const machine = machineLine(describeMachine(`npm run bench -- memory ${givenOptions()}`))
   const rows: string[][] = []
   const checks: LimitCheck[] = []
   for (const name of options.loads.split(',')) {

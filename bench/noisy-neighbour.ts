@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { expectExit } from '../test/harness/report.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { logProgress } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
 import { LOADS } from './noisy-neighbour/loads/all-loads.ts'
@@ -62,7 +62,7 @@ async function main(): Promise<void> {
     ...(options.program && { main: options.program }),
   }
   const target = new ReportTarget(options, 'noisy-neighbour')
-  const machine = describeMachine(`npm run bench -- noisy-neighbour ${process.argv.slice(2).join(' ')}`)
+  const machine = describeMachine(`npm run bench -- noisy-neighbour ${givenOptions()}`)
   const [results, checks]: [TrialResult[], LimitCheck[]] = [[], []]
   for (const limitMiB of limits) {
     for (const { load, name } of loads) {

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { smallLoads } from './gate/remoting-loads.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
 import { table } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
@@ -90,7 +90,7 @@ const rows = names.map((stage) => [
   stage,
   ...[...profiles.values()].map((shares) => `${((shares.get(stage) ?? 0) * 100).toFixed(1)} %`),
 ])
-const machine = machineLine(describeMachine(`npm run bench -- profile ${process.argv.slice(2).join(' ')}`))
+const machine = machineLine(describeMachine(`npm run bench -- profile ${givenOptions()}`))
 const target = new ReportTarget(options, 'profile')
 await runProgram(async () => {
   const shares = await kernelShares(['json', 'bin', 'batch32', 'pulljson'], {

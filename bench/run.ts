@@ -12,7 +12,7 @@ import { loadLine, loadReport } from './load/load-report.ts'
 import { isLoadRecord, type LoadRecord } from './load/load-result.ts'
 import { LoadServers } from './load/load-servers.ts'
 import { defaultScenarios, partsOf, scenarioNames } from './load/scenarios.ts'
-import { describeMachine, isMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, isMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
 import { reportOptions } from './measure/recorded-report.ts'
 import { appendRecord, readRecords } from './measure/records.ts'
@@ -98,7 +98,7 @@ async function measure(): Promise<string> {
   const ofPeer = scenarioNames(options['peer-scenarios'] ?? options.scenarios)
   buildLoadDriver()
   const file = newResultFile('load')
-  const machine = describeMachine(`npm run bench -- ${process.argv.slice(2).join(' ')}`)
+  const machine = describeMachine(`npm run bench -- ${givenOptions()}`)
   appendRecord(file, machine)
   logProgress(`${machineLine(machine)}\nwriting results to ${file}`)
   const servers = new LoadServers({

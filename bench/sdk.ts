@@ -7,7 +7,7 @@
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { buildLoadDriver } from './load/load-driver.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
 import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
 import { appendRecord } from './measure/records.ts'
@@ -65,7 +65,7 @@ async function measure(): Promise<string> {
   const clients = options.clients.split(',').map((name) => (name === 'java' ? runJava : runSdk))
   if (clients.includes(runJava)) buildLoadDriver()
   const file = newResultFile('sdk')
-  const machine = describeMachine(`npm run bench -- sdk ${process.argv.slice(2).join(' ')}`)
+  const machine = describeMachine(`npm run bench -- sdk ${givenOptions()}`)
   appendRecord(file, machine)
   logProgress(machineLine(machine))
   const [plan] = await plansOf({

@@ -4,7 +4,7 @@
 // order alternates between runs. 3 runs take about a minute.
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { table } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
 import { formatSpread, spreadOf } from './measure/spread.ts'
@@ -39,7 +39,7 @@ interface Window {
 await runProgram(async () => {
   const target = new ReportTarget(options, 'shards')
   buildGenerator()
-  const machine = describeMachine(`npm run bench -- shards ${process.argv.slice(2).join(' ')}`)
+  const machine = describeMachine(`npm run bench -- shards ${givenOptions()}`)
   const windows: Record<1 | 2, Window[]> = { 1: [], 2: [] }
   for (let run = 1; run <= runs; run++) {
     const counts: readonly (1 | 2)[] = run % 2 === 1 ? [1, 2] : [2, 1]

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { expectExit } from '../test/harness/report.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { logProgress } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
 import { pause } from './peer/interruption.ts'
@@ -86,7 +86,7 @@ function planOf(): Plan {
 async function main(): Promise<void> {
   const plan = planOf()
   const target = new ReportTarget(options, 'soak')
-  const machine = machineLine(describeMachine(`npm run bench -- soak ${process.argv.slice(2).join(' ')}`))
+  const machine = machineLine(describeMachine(`npm run bench -- soak ${givenOptions()}`))
   const common = { storeParent: options['store-dir'], program: options.program, isShort: options.short }
   const starts = await Promise.allSettled(
     options.setups.split(',').map((name) => SoakSetup.start(name, common)),

@@ -18,7 +18,7 @@ import { once } from 'node:events'
 import { getPriority, setPriority, tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { reportLimits } from './measure/limits.ts'
-import { describeMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, givenOptions, machineLine } from './measure/machine.ts'
 import { logProgress } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
 import { interrupted, pause } from './peer/interruption.ts'
@@ -83,7 +83,7 @@ await runProgram(async () => {
   }
   const loadMs = 1000 * sizeOf('secs', 3)
   const target = new ReportTarget(options, setup === 'single' ? 'turns' : `turns-${setup}`)
-  const machine = machineLine(describeMachine(`npm run bench -- turns ${process.argv.slice(2).join(' ')}`))
+  const machine = machineLine(describeMachine(`npm run bench -- turns ${givenOptions()}`))
   const brokers = new ProbedBrokers({
     setup,
     storeParent: options['store-dir'],

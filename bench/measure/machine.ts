@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { join } from 'node:path'
+import { shellWord } from '#ternmq/base/written/shell-word.ts'
 import { projectDir } from './paths.ts'
 import type { Recorded } from './records.ts'
 import { uncommittedFiles } from './source-tree.ts'
@@ -73,4 +74,9 @@ function firstLine(program: string, argv: readonly string[]): string | undefined
   } catch {
     return undefined // not installed, or not a git checkout
   }
+}
+
+/** The options of this bench, as a shell needs them. */
+export function givenOptions(): string {
+  return process.argv.slice(2).map(shellWord).join(' ')
 }

@@ -1,4 +1,4 @@
-import { describeMachine, machineLine } from './machine.ts'
+import { describeMachine, givenOptions, machineLine } from './machine.ts'
 import { newResultFile } from './paths.ts'
 import { appendRecord } from './records.ts'
 import { logProgress } from './report.ts'
@@ -9,7 +9,7 @@ import { logProgress } from './report.ts'
  */
 export function beginResults(name: string): string {
   const file = newResultFile(name)
-  const machine = describeMachine(`npm run bench -- ${name} ${process.argv.slice(2).join(' ')}`)
+  const machine = describeMachine(`npm run bench -- ${name} ${givenOptions()}`)
   appendRecord(file, machine)
   logProgress(`${machineLine(machine)}\nwriting results to ${file}`)
   return file
